@@ -408,12 +408,12 @@ pub fn membership(error: &MembershipError) -> Failure {
         MembershipError::TimedOut { .. } | MembershipError::Behind { .. } | MembershipError::Busy => {
             ResponseError::RequestTimedOut
         }
-        MembershipError::Known { .. } => ResponseError::DuplicateVoter,
+        MembershipError::AlreadyVoter { .. } => ResponseError::DuplicateVoter,
         MembershipError::Unknown { .. } => ResponseError::VoterNotFound,
-        MembershipError::LastVoter { .. } | MembershipError::TooFewLeft { .. } | MembershipError::NotThere { .. } => {
+        MembershipError::LastVoter { .. } | MembershipError::TooFewLeft { .. } | MembershipError::CannotAdd { .. } => {
             ResponseError::InvalidRequest
         }
-        MembershipError::NoRoom { .. } => ResponseError::KafkaStorageError,
+        MembershipError::NoDiskSpace { .. } => ResponseError::KafkaStorageError,
     };
     Failure::with(code, error.to_string())
 }

@@ -2,8 +2,8 @@
 //!
 //! Requests are pipelined and responses arrive in order, so a long poll blocks later requests and needs its own
 //! [`Peer`]. Every wait is bounded: by the call's deadline, the connect timeout, the number of requests in flight, and
-//! the request timeout, after which an unresponsive connection is closed. A deadline limits silence, so a long message on a
-//! slow link takes as long as its bytes keep moving.
+//! the request timeout, after which an unresponsive connection is closed. A deadline limits silence, so a long message
+//! on a slow link takes as long as its bytes keep moving.
 //!
 //! - `connection`: one connection and its task. `large_buffer`: the memory of its large responses.
 //! - `authentication`: SASL authentication on that connection. `identity`: the check of which node has responded.
@@ -50,9 +50,9 @@ pub struct PeerConfig {
     /// long poll.
     pub request_timeout: Duration,
     /// The kernel closes the connection if sent bytes stay unacknowledged for this long (`TCP_USER_TIMEOUT`).
-    pub unheard: Duration,
+    pub unacknowledged_timeout: Duration,
     /// The size limit of a response.
-    pub max_answer_bytes: usize,
+    pub max_response_bytes: usize,
     /// The most requests that may be queued or waiting for their responses.
     pub max_in_flight: usize,
     /// The pause before a reconnect, after a connection that failed or that closed without any response. It doubles
@@ -78,8 +78,8 @@ impl PeerConfig {
             client_id,
             connect_timeout: Duration::from_secs(2),
             request_timeout: Duration::from_secs(30),
-            unheard: limits::PEER_UNHEARD,
-            max_answer_bytes: limits::PEER_ANSWER_BYTES,
+            unacknowledged_timeout: limits::PEER_UNACKNOWLEDGED_TIMEOUT,
+            max_response_bytes: limits::PEER_RESPONSE_BYTES,
             max_in_flight: 64,
             backoff: Duration::from_millis(20),
             max_backoff: Duration::from_secs(1),
@@ -125,7 +125,7 @@ pub enum PeerError {
     },
     /// This node's SASL authentication with the peer failed.
     #[error("authentication with {address} failed: {reason}")]
-    NoEntry {
+    AuthenticationFailed {
         /// The peer's `host:port`.
         address: String,
         /// The error message of the SASL exchange.
@@ -168,14 +168,14 @@ impl PeerError {
 
 /// The client for one listener of another node. Dropping it closes its connection.
 pub struct Peer {
-    door: Arc<Door>,
+    connector: Arc<Connector>,
     link: parking_lot::Mutex<Option<Arc<Link>>>,
     /// Held by the caller that is waiting for a new connection.
-    dialing: Mutex<Dialing>,
+    connecting: Mutex<ConnectState>,
 }
 
 /// Opens connections to one listener: it has the address and the settings, and is shared with the attempt in flight.
-struct Door {
+struct Connector {
     host: String,
     port: u16,
     config: PeerConfig,
@@ -184,26 +184,26 @@ struct Door {
 }
 
 #[derive(Default)]
-struct Dialing {
+struct ConnectState {
     /// The connection attempt in flight. It outlives the call that started it, because with TLS and SASL, connecting to
     /// a distant node can take longer than a call's deadline.
-    under_way: JoinSet<Result<Arc<Link>, PeerError>>,
+    in_flight: JoinSet<Result<Arc<Link>, PeerError>>,
     /// The number of consecutive connections that failed, or closed without any response.
     failures: u32,
     /// The error of the last failed connection, and the earliest time of the next attempt.
-    resting: Option<(PeerError, Instant)>,
+    last_failure: Option<(PeerError, Instant)>,
 }
 
 impl Peer {
     /// Creates the client without connecting. The first call opens the connection.
     pub fn new(host: impl Into<String>, port: u16, config: PeerConfig) -> Peer {
-        let door = Arc::new(Door { host: host.into(), port, config, progress: Progress::default() });
-        Peer { door, link: parking_lot::Mutex::default(), dialing: Mutex::default() }
+        let connector = Arc::new(Connector { host: host.into(), port, config, progress: Progress::default() });
+        Peer { connector, link: parking_lot::Mutex::default(), connecting: Mutex::default() }
     }
 
     /// The peer's address, as `host:port`.
     pub fn address(&self) -> String {
-        self.door.address()
+        self.connector.address()
     }
 
     /// Sends a request and waits for its response. Records in the response are not copied: they are slices of the
@@ -222,27 +222,27 @@ impl Peer {
     /// Sends an encoded request body, and waits for the body of the response.
     pub async fn call_raw(&self, key: i16, version: i16, body: Bytes, within: Duration) -> Result<Bytes, PeerError> {
         match self.unless_silent(within, async { self.link().await?.call(key, version, body).await }).await {
-            Some(answer) => answer,
-            None => Err(self.missed(within).await),
+            Some(response) => response,
+            None => Err(self.deadline_error(within).await),
         }
     }
 
     /// Waits for `work`. Returns `None` if a whole period of `silence` passes in which no part of a long message is
     /// sent or received.
     pub(crate) async fn unless_silent<F: Future>(&self, silence: Duration, work: F) -> Option<F::Output> {
-        self.door.progress.unless_silent(silence, std::pin::pin!(work)).await
+        self.connector.progress.unless_silent(silence, std::pin::pin!(work)).await
     }
 
     /// A counter that increases while a long message is being sent or received.
     pub(crate) fn progress(&self) -> u64 {
-        self.door.progress.get()
+        self.connector.progress.get()
     }
 
     /// Opens a connection, unless one is already open.
     pub async fn connect(&self, within: Duration) -> Result<(), PeerError> {
         match tokio::time::timeout(within, self.link()).await {
             Ok(link) => link.map(|_| ()),
-            Err(_) => Err(self.missed(within).await),
+            Err(_) => Err(self.deadline_error(within).await),
         }
     }
 
@@ -272,13 +272,14 @@ impl Peer {
 
     /// The error for a call whose deadline has expired. If name resolution or the last connection attempt is the cause,
     /// returns that instead of a timeout.
-    async fn missed(&self, after: Duration) -> PeerError {
-        if !self.is_connected() && jackdaw_dns::is_waiting_for(&self.door.host) {
-            let reason = format!("cannot resolve {}: no name server has responded yet", self.door.host);
+    async fn deadline_error(&self, after: Duration) -> PeerError {
+        if !self.is_connected() && jackdaw_dns::is_waiting_for(&self.connector.host) {
+            let reason = format!("cannot resolve {}: no name server has responded yet", self.connector.host);
             return PeerError::Unreachable { address: self.address(), reason };
         }
-        let resting = self.dialing.try_lock().ok().and_then(|dialing| Some(dialing.resting.as_ref()?.0.clone()));
-        resting.unwrap_or_else(|| PeerError::TimedOut { address: self.address(), after })
+        let last_failure =
+            self.connecting.try_lock().ok().and_then(|connecting| Some(connecting.last_failure.as_ref()?.0.clone()));
+        last_failure.unwrap_or_else(|| PeerError::TimedOut { address: self.address(), after })
     }
 
     fn open_link(&self) -> Option<Arc<Link>> {
@@ -291,29 +292,29 @@ impl Peer {
         if let Some(link) = self.open_link() {
             return Ok(link);
         }
-        let mut dialing = self.dialing.lock().await;
-        if let Some(Ok(dialled)) = dialing.under_way.try_join_next() {
+        let mut connecting = self.connecting.lock().await;
+        if let Some(Ok(result)) = connecting.in_flight.try_join_next() {
             // This attempt ended while no caller was waiting. Its connection is used, but its error is too old to fail
             // this call.
-            let _ = self.take(&mut dialing, dialled);
+            let _ = self.finish_attempt(&mut connecting, result);
         }
         if let Some(link) = self.open_link() {
             return Ok(link);
         }
-        if dialing.under_way.is_empty() {
+        if connecting.in_flight.is_empty() {
             let before = self.link.lock().take();
             match before {
-                Some(link) if link.was_answered() => *dialing = Dialing::default(),
-                Some(link) => self.rest(&mut dialing, link.why()),
+                Some(link) if link.has_responded() => *connecting = ConnectState::default(),
+                Some(link) => self.back_off(&mut connecting, link.close_reason()),
                 None => {}
             }
-            if let Some((_, until)) = &dialing.resting {
+            if let Some((_, until)) = &connecting.last_failure {
                 tokio::time::sleep_until(*until).await;
             }
-            dialing.under_way.spawn(self.door.clone().open());
+            connecting.in_flight.spawn(self.connector.clone().open());
         }
-        match dialing.under_way.join_next().await {
-            Some(Ok(dialled)) => self.take(&mut dialing, dialled),
+        match connecting.in_flight.join_next().await {
+            Some(Ok(result)) => self.finish_attempt(&mut connecting, result),
             Some(Err(_)) | None => {
                 Err(PeerError::Closed { address: self.address(), reason: "this node is shutting down".to_owned() })
             }
@@ -321,21 +322,25 @@ impl Peer {
     }
 
     /// Records the result of a connection attempt: stores the connection, or starts the backoff.
-    fn take(&self, dialing: &mut Dialing, dialled: Result<Arc<Link>, PeerError>) -> Result<Arc<Link>, PeerError> {
-        match &dialled {
+    fn finish_attempt(
+        &self,
+        connecting: &mut ConnectState,
+        result: Result<Arc<Link>, PeerError>,
+    ) -> Result<Arc<Link>, PeerError> {
+        match &result {
             Ok(link) => {
-                dialing.resting = None;
+                connecting.last_failure = None;
                 *self.link.lock() = Some(link.clone());
             }
-            Err(why) => self.rest(dialing, why.clone()),
+            Err(why) => self.back_off(connecting, why.clone()),
         }
-        dialled
+        result
     }
 
-    fn rest(&self, dialing: &mut Dialing, why: PeerError) {
-        let config = &self.door.config;
-        let pause = Backoff::new(config.backoff, config.max_backoff).pause(dialing.failures, rand::random());
-        dialing.failures = dialing.failures.saturating_add(1);
+    fn back_off(&self, connecting: &mut ConnectState, why: PeerError) {
+        let config = &self.connector.config;
+        let pause = Backoff::new(config.backoff, config.max_backoff).pause(connecting.failures, rand::random());
+        connecting.failures = connecting.failures.saturating_add(1);
         if let (PeerError::Insecure { address, reason }, Some(tls)) = (&why, &config.tls) {
             tls.complain(address, reason);
         }
@@ -344,11 +349,11 @@ impl Peer {
             PeerError::TimedOut { .. } => Duration::ZERO,
             _ => pause,
         };
-        dialing.resting = Some((why, tokio::time::sleep(pause).deadline()));
+        connecting.last_failure = Some((why, tokio::time::sleep(pause).deadline()));
     }
 }
 
-impl Door {
+impl Connector {
     fn address(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]:{}", self.host, self.port)
@@ -358,8 +363,8 @@ impl Door {
     }
 
     /// Opens a connection that is ready for requests: authenticated, and checked against the expected identity.
-    async fn open(self: Arc<Door>) -> Result<Arc<Link>, PeerError> {
-        let (mut stream, session) = self.dial().await?;
+    async fn open(self: Arc<Connector>) -> Result<Arc<Link>, PeerError> {
+        let (mut stream, session) = self.connect().await?;
         // Only a host name can be stale. An IP address changes only with the metadata or the settings, and then a new
         // `Peer` is created.
         if let Some(expected) = self.config.expected.as_ref().filter(|_| self.host.parse::<IpAddr>().is_err()) {
@@ -373,25 +378,25 @@ impl Door {
     }
 
     /// Connects and authenticates. Returns the stream, and the delay before its SASL session must be renewed.
-    async fn dial(&self) -> Result<(Stream, Option<Duration>), PeerError> {
-        let mut stream = self.dial_alone().await?;
+    async fn connect(&self) -> Result<(Stream, Option<Duration>), PeerError> {
+        let mut stream = self.connect_transport().await?;
         let Some(login) = &self.config.login else { return Ok((stream, None)) };
         let (address, after) = (self.address(), self.config.connect_timeout);
         let authenticated = authentication::first(&mut stream, &self.host, login, &self.config.client_id);
         match tokio::time::timeout(after, authenticated).await {
             Ok(Ok(session)) => Ok((stream, session)),
-            Ok(Err(reason)) => Err(PeerError::NoEntry { address, reason }),
+            Ok(Err(reason)) => Err(PeerError::AuthenticationFailed { address, reason }),
             Err(_) => Err(PeerError::TimedOut { address, after }),
         }
     }
 
     /// Opens the TCP connection and completes the TLS handshake, if the listener has TLS.
-    async fn dial_alone(&self) -> Result<Stream, PeerError> {
+    async fn connect_transport(&self) -> Result<Stream, PeerError> {
         let after = self.config.connect_timeout;
         let address = || self.address();
         let unreachable = |error: io::Error| PeerError::Unreachable { address: address(), reason: error.to_string() };
         let addresses = jackdaw_dns::resolve(&self.host, self.port).await.map_err(unreachable)?;
-        let stream = reach(&addresses, after).await.map_err(|error| match error.kind() {
+        let stream = connect_to_any(&addresses, after).await.map_err(|error| match error.kind() {
             io::ErrorKind::TimedOut => PeerError::TimedOut { address: address(), after },
             io::ErrorKind::ConnectionRefused => PeerError::Refused { address: address() },
             _ => unreachable(error),
@@ -402,7 +407,7 @@ impl Door {
         if let Err(error) = SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES) {
             tracing::debug!(address = self.address(), %error, "cannot set TCP_NOTSENT_LOWAT");
         }
-        if let Err(error) = end_when_unheard(&stream, self.config.unheard) {
+        if let Err(error) = set_dead_peer_timeout(&stream, self.config.unacknowledged_timeout) {
             tracing::debug!(address = self.address(), %error, "cannot set TCP_USER_TIMEOUT or SO_KEEPALIVE");
         }
         let Some(tls) = &self.config.tls else { return Ok(Stream::Plain(stream)) };
@@ -417,29 +422,29 @@ impl Door {
 
 /// Connects to the first of a host's addresses that accepts. Each address gets only a share of the time, because one
 /// may drop all packets, such as an IPv6 address on an IPv4 network.
-async fn reach(found: &[SocketAddr], within: Duration) -> io::Result<TcpStream> {
+async fn connect_to_any(found: &[SocketAddr], within: Duration) -> io::Result<TcpStream> {
     let silence = || io::Error::from(io::ErrorKind::TimedOut);
     // Each share is at least a quarter of the time, so that a distant host with many addresses is still reached.
     let part = within / found.len().clamp(1, 4) as u32;
-    let (mut is_silent, mut refusal) = (false, None);
+    let (mut has_timed_out, mut refusal) = (false, None);
     for address in found {
         match tokio::time::timeout(part, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => refusal = Some(error),
-            Err(_) => is_silent = true,
+            Err(_) => has_timed_out = true,
         }
     }
     // A timeout overrides a refusal, because the node may be running at the address that did not respond.
-    Err(refusal.filter(|_| !is_silent).unwrap_or_else(silence))
+    Err(refusal.filter(|_| !has_timed_out).unwrap_or_else(silence))
 }
 
-/// Makes the kernel close the connection once the peer has acknowledged nothing for `unheard`. After a network
-/// partition, a new connection works within a second, while TCP's retransmission backoff could stall the old one for as
-/// long as the partition lasted.
-fn end_when_unheard(stream: &TcpStream, unheard: Duration) -> io::Result<()> {
+/// Makes the kernel close the connection once the peer has acknowledged nothing for `unacknowledged_timeout`. After a
+/// network partition, a new connection works within a second, while TCP's retransmission backoff could stall the old
+/// one for as long as the partition lasted.
+fn set_dead_peer_timeout(stream: &TcpStream, unacknowledged_timeout: Duration) -> io::Result<()> {
     let socket = SockRef::from(stream);
-    socket.set_tcp_user_timeout(Some(unheard))?;
-    let probes = TcpKeepalive::new().with_time(limits::PEER_PROBE).with_interval(limits::PEER_PROBE);
+    socket.set_tcp_user_timeout(Some(unacknowledged_timeout))?;
+    let probes = TcpKeepalive::new().with_time(limits::PEER_KEEPALIVE).with_interval(limits::PEER_KEEPALIVE);
     socket.set_tcp_keepalive(&probes)
 }
 

@@ -235,7 +235,7 @@ impl Broker {
         let known = log_dirs::known_cluster(&config.log_dirs);
         let EarlyParts { tls, authentication, .. } = early.clone();
         let settled = threads.handle().spawn(spawn::boxed(async move {
-            let own = join::introduce(&config, known);
+            let own = join::own_identity(&config, known);
             let told = own.encode();
             // The others are answered too: they may wait for this node.
             let early = Early {
@@ -248,7 +248,7 @@ impl Broker {
             let early = Arc::new(early);
             let serving = join_all(controllers.iter().map(|bound| serve_early(bound, early.clone())));
             config.cluster_id = tokio::select! {
-                settled = join::settle(&config, &tls, &own) => settled?,
+                settled = join::determine_cluster_id(&config, &tls, &own) => settled?,
                 never = confirm::run(&authentication, &config, &tls), if own.is_new => match never {},
                 _ = serving, if !controllers.is_empty() => own.cluster.clone(),
             };

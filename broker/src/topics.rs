@@ -155,7 +155,7 @@ impl Topics {
     pub fn host(&self, earlier: Option<&Store>) -> Result<(), MetadataError> {
         self.store.quorum.wait_alone()?;
         // The logs of all topics that were created after the unreadable record would be taken for strays.
-        if !self.store.quorum.look(jackdaw_quorum::Machine::follows) {
+        if !self.store.quorum.look(jackdaw_quorum::Machine::has_read_all) {
             return Err(MetadataError::LaterRelease);
         }
         if let Some(earlier) = earlier.filter(|_| self.store.quorum.is_alone()) {

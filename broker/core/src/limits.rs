@@ -204,17 +204,16 @@ pub const CERTIFICATE_CHECK: Duration = Duration::from_secs(1);
 /// Peers with reasons why there is no TLS with them that are logged in an hour.
 pub const TLS_COMPLAINTS: usize = 1000;
 
-/// Bytes for another node that are not received there for this long end the connection. TCP alone waits twice as long after
-/// each try: after a network that was cut for ten seconds it would be silent for ten more.
-pub const PEER_UNHEARD: Duration = Duration::from_secs(3);
+/// A connection to another node is closed when its bytes stay unacknowledged for this long. TCP doubles its pause after each
+/// retransmission, so after a network partition of ten seconds, the connection could stall for ten more.
+pub const PEER_UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The longest answer taken from another node. Its memory comes with its bytes, and this node asked for it: a follower for as much as
-/// `replica.fetch.response.max.bytes`, or one batch that is larger. A larger length is none of Kafka's protocol, but the begin of a
-/// web page, say.
-pub const PEER_ANSWER_BYTES: usize = 1024 * 1024 * 1024;
+/// The size limit of another node's response. Memory is allocated only as its bytes arrive, and a follower requests at most
+/// `replica.fetch.response.max.bytes`, or one larger batch. A larger length comes from another protocol, such as HTTP.
+pub const PEER_RESPONSE_BYTES: usize = 1024 * 1024 * 1024;
 
-/// How long another node's connection may be silent before its other end is asked whether it is still there.
-pub const PEER_PROBE: Duration = Duration::from_secs(1);
+/// The idle time before TCP sends a keepalive on a connection to another node, and the interval between keepalives.
+pub const PEER_KEEPALIVE: Duration = Duration::from_secs(1);
 
 /// Connections of other nodes that are taken beyond `max.connections` and its kin, where no client is left to give way.
 pub const PLACES_OF_NODES: usize = 1024;
@@ -264,7 +263,7 @@ pub const HANDOVER_GRACE: Duration = Duration::from_millis(100);
 pub const FOLLOWERS_ASK_WITHIN: Duration = Duration::from_millis(1000);
 
 /// The deadline of each connection of a connect probe, and of each request of a request probe.
-pub const DIAL_DEADLINE: Duration = Duration::from_secs(2);
+pub const PROBE_DEADLINE: Duration = Duration::from_secs(2);
 
 /// An append that takes longer than this has waited for the disk. Well above the time slice of a busy machine, for
 /// which a thread that was merely preempted is away.

@@ -16,12 +16,12 @@ tokio::task_local! {
 }
 
 /// Pauses and resumes the ticks of a node's [`Clock`]s. Dropping it resumes them permanently.
-pub(crate) struct Pendulum(watch::Sender<bool>);
+pub(crate) struct TickSwitch(watch::Sender<bool>);
 
-impl Pendulum {
+impl TickSwitch {
     /// The ticks are enabled at first.
-    pub(crate) fn new() -> Pendulum {
-        Pendulum(watch::Sender::new(true))
+    pub(crate) fn new() -> TickSwitch {
+        TickSwitch(watch::Sender::new(true))
     }
 
     pub(crate) fn clock(&self) -> Clock {
@@ -32,13 +32,13 @@ impl Pendulum {
     /// are enabled.
     pub(crate) fn follow<N: Node>(&self, metrics: &RaftMetrics<u64, N>) -> bool {
         let leads = metrics.state == ServerState::Leader && metrics.running_state.is_ok();
-        let swings = !leads || !metrics.membership_config.nodes().map(|(id, _)| *id).eq([metrics.id]);
-        self.0.send_if_modified(|before| std::mem::replace(before, swings) != swings);
-        swings
+        let is_ticking = !leads || !metrics.membership_config.nodes().map(|(id, _)| *id).eq([metrics.id]);
+        self.0.send_if_modified(|before| std::mem::replace(before, is_ticking) != is_ticking);
+        is_ticking
     }
 }
 
-/// Lets a task wait while its node's [`Pendulum`] has paused the ticks.
+/// Lets a task wait while its node's [`TickSwitch`] has paused the ticks.
 #[derive(Clone)]
 pub(crate) struct Clock(watch::Receiver<bool>);
 
@@ -46,7 +46,7 @@ impl Clock {
     /// Waits until the ticks are enabled.
     pub(crate) async fn ticks(&mut self) {
         // An error means that the sender was dropped, which resumes the ticks.
-        let _ = self.0.wait_for(|swings| *swings).await;
+        let _ = self.0.wait_for(|is_ticking| *is_ticking).await;
     }
 
     /// Runs `start`, and binds every task that openraft spawns in it to this clock.

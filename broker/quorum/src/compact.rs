@@ -11,17 +11,17 @@ use crate::node::{Inner, Quorum};
 use crate::tasks::QuorumTask;
 
 /// After this time, the task stops waiting for a snapshot, and may trigger another one.
-const PATIENCE: Duration = Duration::from_secs(60);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a shutdown waits for its snapshot, and then for the purge of the log.
-const PATIENCE_AT_STOP: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 /// A shutdown creates no snapshot for a log of fewer bytes, because the next startup replays it quickly.
-const WORTH_IT: u64 = 1 << 20;
+const MIN_BYTES_AT_SHUTDOWN: u64 = 1 << 20;
 /// After a snapshot, the log keeps up to the size limit divided by this number, so that a member that was briefly
 /// offline can catch up without the snapshot.
-const KEPT_PART: u64 = 4;
+const RETAINED_DIVISOR: u64 = 4;
 
 /// Spawns the task that creates a snapshot and purges the log whenever the entries in memory are too large or too old.
-pub(crate) fn as_it_grows<M: Machine>(inner: &Arc<Inner<M>>) {
+pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
     let (mut applied, tasks) = (inner.machine.applied(), inner.tasks.clone());
     let (bytes, interval) = (inner.options.snapshot_bytes, inner.options.snapshot_interval);
     let inner = Arc::downgrade(inner);
@@ -51,9 +51,9 @@ pub(crate) fn as_it_grows<M: Machine>(inner: &Arc<Inner<M>>) {
                 continue;
             }
             let at = applied.borrow_and_update().index;
-            let done = compact(&inner, at, bytes / KEPT_PART);
+            let done = compact(&inner, at, bytes / RETAINED_DIVISOR);
             drop(inner);
-            if timeout(PATIENCE, done).await == Ok(None) {
+            if timeout(SNAPSHOT_TIMEOUT, done).await == Ok(None) {
                 return;
             }
             due = None;
@@ -68,10 +68,10 @@ fn compact<M: Machine>(inner: &Inner<M>, at: u64, kept: u64) -> impl Future<Outp
     async move {
         raft.trigger().snapshot().await.ok()?;
         let mut metrics = raft.metrics();
-        let made = metrics
+        let created = metrics
             .wait_for(|now| now.running_state.is_err() || now.snapshot.is_some_and(|snapshot| snapshot.index >= at));
-        let upto = made.await.ok()?.snapshot?.index;
-        match store.dispensable(upto, entries, kept) {
+        let upto = created.await.ok()?.snapshot?.index;
+        match store.purgeable_upto(upto, entries, kept) {
             Some(upto) => raft.trigger().purge_log(upto).await.ok(),
             None => Some(()),
         }
@@ -81,21 +81,21 @@ fn compact<M: Machine>(inner: &Inner<M>, at: u64, kept: u64) -> impl Future<Outp
 impl<M: Machine> Quorum<M> {
     /// Creates a snapshot if the log is large enough to slow down the next startup. Call it before
     /// [`Quorum::shutdown`].
-    pub async fn compact_before_stop(&self) {
-        if self.inner.store.bytes() < WORTH_IT {
+    pub async fn compact_before_shutdown(&self) {
+        if self.inner.store.bytes() < MIN_BYTES_AT_SHUTDOWN {
             return;
         }
         let at = self.applied().borrow().index;
-        if timeout(PATIENCE_AT_STOP, compact(&self.inner, at, WORTH_IT / 2)).await.is_err() {
+        if timeout(SHUTDOWN_TIMEOUT, compact(&self.inner, at, MIN_BYTES_AT_SHUTDOWN / 2)).await.is_err() {
             tracing::info!("cannot create a metadata snapshot; the next startup replays the metadata log");
             return;
         }
         // The purge is asynchronous, so the shutdown waits until the log has shrunk.
         let shorter = async {
-            while self.inner.store.bytes() >= WORTH_IT {
+            while self.inner.store.bytes() >= MIN_BYTES_AT_SHUTDOWN {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         };
-        let _ = timeout(PATIENCE_AT_STOP, shorter).await;
+        let _ = timeout(SHUTDOWN_TIMEOUT, shorter).await;
     }
 }

@@ -9,11 +9,11 @@ use rustix::io::Errno;
 use tokio::sync::watch;
 
 /// The pause before a write that found the disk full is retried.
-pub(crate) const AGAIN: Duration = Duration::from_millis(200);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Whether an error reports a lack of disk space or file descriptors. Such an error is temporary, and the operation can
 /// safely be retried.
-pub(crate) fn is_want_of_room(error: &io::Error) -> bool {
+pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
     let descriptors = [Errno::MFILE, Errno::NFILE].map(|errno| Some(errno.raw_os_error()));
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
         || descriptors.contains(&error.raw_os_error())
@@ -21,23 +21,23 @@ pub(crate) fn is_want_of_room(error: &io::Error) -> bool {
 
 /// Tracks whether a node's writes are waiting for disk space.
 #[derive(Default)]
-pub struct Room {
+pub struct DiskSpace {
     /// The file system's error message, while a write is waiting for space.
-    missing: watch::Sender<Option<String>>,
+    shortage: watch::Sender<Option<String>>,
     closed: AtomicBool,
 }
 
-impl Room {
+impl DiskSpace {
     /// Whether writes fail instead of waiting for space, because the node is shutting down.
     pub(crate) fn is_closed(&self) -> bool {
         self.closed.load(Ordering::SeqCst)
     }
 
     /// Records the error of a write that is waiting for space, or `None` once it has succeeded. Logs each transition.
-    pub(crate) fn tell(&self, missing: Option<&io::Error>) {
-        self.missing.send_if_modified(|known| {
-            let changes = known.is_some() != missing.is_some();
-            match missing {
+    pub(crate) fn report(&self, shortage: Option<&io::Error>) {
+        self.shortage.send_if_modified(|known| {
+            let changes = known.is_some() != shortage.is_some();
+            match shortage {
                 Some(error) if changes => {
                     tracing::error!(
                         %error,
@@ -48,15 +48,15 @@ impl Room {
                 _ => {}
             }
             if changes {
-                *known = missing.map(io::Error::to_string);
+                *known = shortage.map(io::Error::to_string);
             }
             changes
         });
     }
 
     /// Watches the file system's error message, which is set while a write is waiting for space.
-    pub(crate) fn missing(&self) -> watch::Receiver<Option<String>> {
-        self.missing.subscribe()
+    pub(crate) fn shortage(&self) -> watch::Receiver<Option<String>> {
+        self.shortage.subscribe()
     }
 
     /// Makes writes fail on a full disk from now on, instead of waiting for space.

@@ -8,13 +8,13 @@ use bytes::Bytes;
 use tokio::sync::Mutex;
 
 use crate::machine::{At, Machine, StateMachine};
-use crate::wire::{self, Piece};
+use crate::wire::{self, SnapshotId};
 
 /// The cached snapshot is released once no chunk was requested for this time.
 const IDLE: Duration = Duration::from_secs(5);
 
 struct Held {
-    of: Piece,
+    of: SnapshotId,
     data: Bytes,
     is_used: bool,
 }
@@ -24,13 +24,16 @@ pub(crate) struct Download(Arc<Mutex<Option<Held>>>);
 
 impl Download {
     /// The id and the bytes of the latest snapshot; `None` if there is no snapshot.
-    pub(crate) async fn snapshot<M: Machine>(&self, machine: &StateMachine<M>) -> io::Result<Option<(Piece, Bytes)>> {
+    pub(crate) async fn snapshot<M: Machine>(
+        &self,
+        machine: &StateMachine<M>,
+    ) -> io::Result<Option<(SnapshotId, Bytes)>> {
         let mut held = self.0.lock().await;
-        let stored = machine.kept().borrow().upto.as_ref().map(At::of).unwrap_or_default();
+        let stored = machine.snapshot_status().borrow().upto.as_ref().map(At::of).unwrap_or_default();
         if held.as_ref().is_none_or(|held| held.of.at.index < stored.index) {
             let Some(loaded) = machine.load().await? else { return Ok(None) };
             let at = loaded.meta.last_log_id.as_ref().map(At::of).unwrap_or_default();
-            let of = Piece { at, total: loaded.data.len() as u64, crc: wire::checksum(&loaded.data) };
+            let of = SnapshotId { at, total: loaded.data.len() as u64, crc: wire::checksum(&loaded.data) };
             if held.replace(Held { of, data: loaded.data, is_used: true }).is_none() {
                 tokio::spawn(release_when_idle(Arc::clone(&self.0)));
             }

@@ -28,7 +28,7 @@ pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
     let silence = Arc::clone(&inner.silence);
     let (inner, mut clock) = (Arc::downgrade(inner), inner.clock.clone());
     tasks.spawn(QuorumTask::Upkeep, async move {
-        let mut patience = 1.0_f64;
+        let mut backoff_factor = 1.0_f64;
         loop {
             clock.ticks().await;
             let Some(node) = inner.upgrade() else { return };
@@ -36,11 +36,11 @@ pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
                 return;
             }
             if silence.is_led() {
-                patience = 1.0;
+                backoff_factor = 1.0;
             }
             // The pause is random, so that voters that lose their leader at the same time do not split the vote.
             let pause = match silence.left() {
-                Duration::ZERO if may_lead(&node) => timeout.mul_f64(patience * rand::random_range(0.01..0.12)),
+                Duration::ZERO if may_lead(&node) => timeout.mul_f64(backoff_factor * rand::random_range(0.01..0.12)),
                 Duration::ZERO => timeout / 2,
                 // The task sleeps in short steps, because it detects a pause of this process only when it wakes up.
                 left => left.min(timeout / 5),
@@ -50,9 +50,9 @@ pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
             let Some(node) = inner.upgrade() else { return };
             let is_due = || silence.left().is_zero() && may_lead(&node);
             // `is_due` is checked again, because a heartbeat may arrive during the pre-vote.
-            if is_due() && is_missed_by_most(&node).await && is_due() {
-                silence.wait(timeout.mul_f64(patience * rand::random_range(0.1..0.4)));
-                patience = (patience * 1.5).min(4.0);
+            if is_due() && wins_pre_vote(&node).await && is_due() {
+                silence.wait(timeout.mul_f64(backoff_factor * rand::random_range(0.1..0.4)));
+                backoff_factor = (backoff_factor * 1.5).min(4.0);
                 if node.raft.trigger().elect().await.is_err() {
                     return;
                 }
@@ -66,24 +66,24 @@ fn may_lead<M: Machine>(node: &Inner<M>) -> bool {
     let metrics = metrics.borrow();
     metrics.state != ServerState::Leader
         && metrics.membership_config.voter_ids().any(|id| id == node.options.id)
-        && node.store.room().missing().borrow().is_none()
-        && node.machine.read(M::follows)
+        && node.store.space().shortage().borrow().is_none()
+        && node.machine.read(M::has_read_all)
 }
 
 /// The pre-vote. Returns whether a majority of the voters has no leader, and has no log that is ahead of this node's.
-async fn is_missed_by_most<M: Machine>(node: &Arc<Inner<M>>) -> bool {
+async fn wins_pre_vote<M: Machine>(node: &Arc<Inner<M>>) -> bool {
     let membership = node.effective();
-    let mut free = BTreeSet::from([node.options.id]);
-    let is_enough = |free: &BTreeSet<u64>| {
-        let majority = |voters: &BTreeSet<u64>| 2 * voters.intersection(free).count() > voters.len();
+    let mut agreed = BTreeSet::from([node.options.id]);
+    let is_enough = |agreed: &BTreeSet<u64>| {
+        let majority = |voters: &BTreeSet<u64>| 2 * voters.intersection(agreed).count() > voters.len();
         membership.get_joint_config().iter().all(majority)
     };
-    let (mut asked, last) = (JoinSet::new(), node.store.last());
+    let (mut requests, last) = (JoinSet::new(), node.store.last());
     for id in membership.voter_ids().filter(|id| *id != node.options.id) {
         let Some(peer) = membership.get_node(&id) else { continue };
         let (network, target) = (node.network.clone(), Target { id, address: node.network.address(id, peer) });
         let (known, generation) = (node.identities.directory_of(id, peer.directory), node.identities.generation());
-        asked.spawn(async move {
+        requests.spawn(async move {
             // A voter that has lost its directory would not vote, and the election would only raise the term.
             let may_vote = |hello: &Hello| known.map_or(hello.last.is_some(), |known| known == hello.directory);
             let is_peer = |hello: &Hello| hello.last.is_none() || hello.generation == generation;
@@ -91,14 +91,14 @@ async fn is_missed_by_most<M: Machine>(node: &Arc<Inner<M>>) -> bool {
             network.hello(target).await.is_ok_and(agrees).then_some(id)
         });
     }
-    let answers = async {
-        while !is_enough(&free) {
-            match asked.join_next().await {
-                Some(answer) => free.extend(answer.ok().flatten()),
+    let responses = async {
+        while !is_enough(&agreed) {
+            match requests.join_next().await {
+                Some(response) => agreed.extend(response.ok().flatten()),
                 None => return false,
             }
         }
         true
     };
-    tokio::time::timeout(node.options.election_timeout / 2, answers).await.unwrap_or(false)
+    tokio::time::timeout(node.options.election_timeout / 2, responses).await.unwrap_or(false)
 }

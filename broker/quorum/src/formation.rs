@@ -24,7 +24,7 @@ use crate::options::Voters;
 use crate::store::Peer;
 use crate::tasks::QuorumTask;
 use crate::transport::Target;
-use crate::wire::{Ask, Hello, Request};
+use crate::wire::{Hello, Request, RequestKind};
 
 /// The first pause between two polls of the other founders. It doubles up to the heartbeat interval.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
@@ -76,12 +76,12 @@ pub(crate) fn note_evidence<M: Machine>(inner: &Inner<M>, request: &Request) {
     if inner.identities.has_joined() {
         return;
     }
-    let Request { route, ask } = request;
-    let evidence = match (route.from, ask) {
+    let Request { route, kind } = request;
+    let evidence = match (route.from, kind) {
         (Some((id, _)), _) if !founders.contains_key(&id) && route.to == Some(own) && route.named.is_some() => {
             format!("node {id} is a member of it, and has contacted node {own}")
         }
-        (_, Ask::Pull(pull)) if pull.after != At::default() && route.cluster == inner.options.cluster_id => {
+        (_, RequestKind::Pull(pull)) if pull.after != At::default() && route.cluster == inner.options.cluster_id => {
             format!("a broker that has its metadata has contacted node {own}")
         }
         _ => return,
@@ -231,8 +231,8 @@ async fn initialize<M: Machine>(
     }
 }
 
-/// Polls the voters for a later generation, at startup and then until this node has a leader. Otherwise former voters that
-/// restart together would elect one of themselves before they notice the recovered quorum.
+/// Polls the voters for a later generation, at startup and then until this node has a leader. Otherwise former voters
+/// that restart together would elect one of themselves before they notice the recovered quorum.
 async fn check_generation<M: Machine>(node: Weak<Inner<M>>, stored: Membership<u64, Peer>) {
     while let Some(inner) = running(&node) {
         let target = |id| Some(Target { id, address: inner.network.address(id, stored.get_node(&id)?) });

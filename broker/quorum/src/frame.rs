@@ -70,12 +70,12 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Frame<'_>> {
 pub(crate) struct Scan<'a> {
     pub(crate) frames: Vec<Frame<'a>>,
     /// The length of the file's intact prefix. The bytes after it were torn by a crash.
-    pub(crate) sound: usize,
+    pub(crate) intact: usize,
 }
 
 /// A frame that had been synced, and is corrupt.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Damage {
+pub(crate) struct Corruption {
     /// The byte offset of the corrupt frame.
     pub(crate) at: usize,
     /// The byte offset of a frame from a later sync, which proves that the corrupt frame had been synced.
@@ -83,29 +83,29 @@ pub(crate) struct Damage {
 }
 
 /// Reads all frames, and ignores a torn tail. An invalid frame before the data of a later sync is an error.
-pub(crate) fn scan(bytes: &[u8]) -> Result<Scan<'_>, Damage> {
+pub(crate) fn scan(bytes: &[u8]) -> Result<Scan<'_>, Corruption> {
     let mut frames: Vec<Frame<'_>> = Vec::new();
-    let mut sound = 0;
-    while let Some(frame) = decode(&bytes[sound..]) {
+    let mut intact = 0;
+    while let Some(frame) = decode(&bytes[intact..]) {
         // A sync number equals the previous one, or exceeds it by one. Any other frame is left over from earlier
         // contents of the file.
         let last = frames.last().map(|frame| frame.sync);
         if last.is_some_and(|last| frame.sync != last && frame.sync != last + 1) {
             break;
         }
-        sound += frame.length();
+        intact += frame.length();
         frames.push(frame);
     }
     let last = frames.last().map_or(0, |frame| frame.sync);
-    let starts = (sound..bytes.len()).filter(|&at| bytes[at..].starts_with(&MAGIC));
+    let starts = (intact..bytes.len()).filter(|&at| bytes[at..].starts_with(&MAGIC));
     for at in starts {
         if let Some(frame) = decode(&bytes[at..])
             && frame.sync > last + 1
         {
-            return Err(Damage { at: sound, proof: at });
+            return Err(Corruption { at: intact, proof: at });
         }
     }
-    Ok(Scan { frames, sound })
+    Ok(Scan { frames, intact })
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use crate::journal::Directory;
 use crate::machine::At;
 use crate::options::{Options, StartError, Voters};
 use crate::store::{JOURNAL, Peer};
-use crate::wire::{Generation, Refusal};
+use crate::wire::{Generation, Rejection};
 
 /// The name of the identity file in the quorum's directory.
 pub(crate) const IDENTITY: &str = "quorum.json";
@@ -38,8 +38,8 @@ struct Identity {
     founders: Option<BTreeMap<u64, String>>,
     /// The directory id that each member reported at its first contact with this node. An id in the quorum's log
     /// overrides it.
-    #[serde(default)]
-    heard: BTreeMap<u64, DirectoryId>,
+    #[serde(default, rename = "heard")]
+    reported_directories: BTreeMap<u64, DirectoryId>,
     /// The generation of the quorum that the log belongs to.
     #[serde(default)]
     generation: Generation,
@@ -100,15 +100,16 @@ impl Identities {
     }
 
     /// Creates the identity file in a new directory.
-    pub(crate) fn make(disk: &Arc<dyn Disk>, options: &Options) -> Result<Identities, StartError> {
+    pub(crate) fn create(disk: &Arc<dyn Disk>, options: &Options) -> Result<Identities, StartError> {
         let founders = match &options.voters {
             Voters::Founding(voters) => Some(voters.clone()),
             Voters::AsStored => None,
         };
         let directory = options.directory_id.unwrap_or_else(|| DirectoryId(Uuid::new_v4()));
         let (cluster, node, seeds) = (options.cluster_id.clone(), options.id, options.seeds);
-        let (heard, generation) = (BTreeMap::new(), Generation::default());
-        let known = Identity { cluster, node, directory, founders, heard, generation, superseded: false, seeds };
+        let (reported_directories, generation) = (BTreeMap::new(), Generation::default());
+        let known =
+            Identity { cluster, node, directory, founders, reported_directories, generation, superseded: false, seeds };
         let path = Path::new(&disk.name()).join(IDENTITY);
         save(disk, &known).map_err(|error| StartError::Io { path, error })?;
         Ok(Identities::new(disk, known))
@@ -129,12 +130,12 @@ impl Identities {
     /// The expected directory id of a member: `logged`, from the membership in the log, or else the first one that the
     /// member reported.
     pub(crate) fn directory_of(&self, id: u64, logged: Option<DirectoryId>) -> Option<DirectoryId> {
-        logged.or_else(|| self.known.lock().heard.get(&id).copied())
+        logged.or_else(|| self.known.lock().reported_directories.get(&id).copied())
     }
 
     /// Stores the directory ids of the other founders.
     pub(crate) fn remember(&self, founders: BTreeMap<u64, DirectoryId>) -> io::Result<()> {
-        self.update(|known| known.heard = founders)
+        self.update(|known| known.reported_directories = founders)
     }
 
     pub(crate) fn seeds(&self) -> bool {
@@ -197,9 +198,11 @@ impl Identities {
         address: impl Fn(u64, &Peer) -> String,
     ) -> BTreeMap<u64, Peer> {
         let known = self.known.lock();
-        let heard = |id: &u64| if *id == known.node { Some(known.directory) } else { known.heard.get(id).copied() };
+        let reported = |id: &u64| {
+            if *id == known.node { Some(known.directory) } else { known.reported_directories.get(id).copied() }
+        };
         let now = |(id, peer): (&u64, &Peer)| {
-            let now = Peer { address: address(*id, peer), directory: peer.directory.or_else(|| heard(id)) };
+            let now = Peer { address: address(*id, peer), directory: peer.directory.or_else(|| reported(id)) };
             (now != *peer).then_some((*id, now))
         };
         membership.nodes().filter_map(now).collect()
@@ -207,20 +210,24 @@ impl Identities {
 
     /// Checks that the member `id` has reported its expected directory id. If neither the log nor the identity file has
     /// an id for that member yet, stores the reported one.
-    pub(crate) fn believe(&self, logged: Option<DirectoryId>, (id, other): (u64, DirectoryId)) -> Result<(), Refusal> {
+    pub(crate) fn verify_directory(
+        &self,
+        logged: Option<DirectoryId>,
+        (id, other): (u64, DirectoryId),
+    ) -> Result<(), Rejection> {
         let mut known = self.known.lock();
-        match logged.or_else(|| known.heard.get(&id).copied()) {
+        match logged.or_else(|| known.reported_directories.get(&id).copied()) {
             Some(directory) if directory == other => Ok(()),
-            Some(known) => Err(Refusal::OtherDirectory { id, known, other }),
-            None if id == known.node => Err(Refusal::OtherDirectory { id, known: known.directory, other }),
+            Some(known) => Err(Rejection::OtherDirectory { id, known, other }),
+            None if id == known.node => Err(Rejection::OtherDirectory { id, known: known.directory, other }),
             None => {
-                known.heard.insert(id, other);
+                known.reported_directories.insert(id, other);
                 // This blocking write happens only once for each member.
                 let saved = save(&self.disk, &known);
                 if saved.is_err() {
-                    known.heard.remove(&id);
+                    known.reported_directories.remove(&id);
                 }
-                saved.map_err(|error| Refusal::Ended(format!("{IDENTITY}: {error}")))
+                saved.map_err(|error| Rejection::Ended(format!("{IDENTITY}: {error}")))
             }
         }
     }
@@ -237,7 +244,10 @@ pub(crate) fn named_at(stored: &StoredMembership<u64, Peer>, (id, directory): (u
 pub(crate) fn start_generation(disk: &Arc<dyn Disk>, at_least: u64) -> io::Result<()> {
     let known: Identity = serde_json::from_slice(&disk.load(IDENTITY)?.ok_or(io::ErrorKind::NotFound)?)?;
     let generation = Generation(at_least.max(known.generation.0.saturating_add(1)));
-    save(disk, &Identity { generation, heard: BTreeMap::new(), superseded: false, seeds: false, ..known })
+    save(
+        disk,
+        &Identity { generation, reported_directories: BTreeMap::new(), superseded: false, seeds: false, ..known },
+    )
 }
 
 fn save(disk: &Arc<dyn Disk>, identity: &Identity) -> io::Result<()> {
@@ -287,8 +297,8 @@ pub(crate) fn check_voters(
     // The founders' list stays valid, so the operator need not edit the configuration after a membership change.
     let agreed = founders.as_ref().is_some_and(same) || same(&voters) || (voters.is_empty() && founders.is_none());
     let stored = if voters.is_empty() { founders.unwrap_or_default() } else { voters };
-    let refused = || StartError::OtherVoters { stored: listed(&stored), configured: listed(configured) };
-    if agreed { Ok(()) } else { Err(refused()) }
+    let mismatch = || StartError::OtherVoters { stored: listed(&stored), configured: listed(configured) };
+    if agreed { Ok(()) } else { Err(mismatch()) }
 }
 
 fn listed(voters: &BTreeMap<u64, String>) -> String {

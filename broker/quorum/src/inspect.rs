@@ -12,18 +12,18 @@ use crate::store::{self, Peer};
 
 /// A range of bytes in a journal: one frame, or invalid bytes between frames.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct JournalSpan {
     /// The offset of the span's first byte.
     pub at: usize,
     /// The offset after the span's last byte.
     pub end: usize,
     /// The decoded content of the span.
-    pub what: What,
+    pub content: SpanContent,
 }
 
 /// The content of a span of the journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum What {
+pub enum SpanContent {
     /// A valid record.
     Record {
         /// The sequence number of the sync that made the record durable.
@@ -39,7 +39,7 @@ pub enum What {
     /// The remains of an unacknowledged write that a crash interrupted. The next startup truncates them.
     Torn,
     /// Bytes that had been synced, and are no longer a valid frame.
-    Damaged,
+    Corrupt,
 }
 
 /// One change of the log's state, as stored in the journal.
@@ -148,36 +148,36 @@ impl FileKind {
 
 /// Splits a journal into consecutive spans that cover all of its bytes.
 #[must_use]
-pub fn journal(bytes: &[u8]) -> Vec<Place> {
-    let mut places: Vec<Place> = Vec::new();
+pub fn journal(bytes: &[u8]) -> Vec<JournalSpan> {
+    let mut spans: Vec<JournalSpan> = Vec::new();
     let (mut at, mut last) = (0, None);
     while at < bytes.len() {
         if let Some(frame) = frame::decode(&bytes[at..]) {
             let end = at + frame.length();
             // A crash tears only the last write. So invalid bytes are corrupt, and not torn, if a frame of a later sync
             // follows them.
-            if let Some(hole) = places.last_mut().filter(|place| place.what == What::Torn)
+            if let Some(hole) = spans.last_mut().filter(|span| span.content == SpanContent::Torn)
                 && frame.sync > last.unwrap_or(0) + 1
             {
-                hole.what = What::Damaged;
+                hole.content = SpanContent::Corrupt;
             }
             last = Some(frame.sync);
-            places.push(Place { at, end, what: what(frame) });
+            spans.push(JournalSpan { at, end, content: content(frame) });
             at = end;
             continue;
         }
         let next = (at + 1..bytes.len()).find(|&next| frame::decode(&bytes[next..]).is_some());
         let end = next.unwrap_or(bytes.len());
-        places.push(Place { at, end, what: What::Torn });
+        spans.push(JournalSpan { at, end, content: SpanContent::Torn });
         at = end;
     }
-    places
+    spans
 }
 
-fn what(frame: frame::Frame<'_>) -> What {
+fn content(frame: frame::Frame<'_>) -> SpanContent {
     match serde_json::from_slice::<store::Record>(frame.payload) {
-        Ok(record) => What::Record { sync: frame.sync, record: of(record) },
-        Err(error) => What::Unknown { reason: error.to_string() },
+        Ok(record) => SpanContent::Record { sync: frame.sync, record: of(record) },
+        Err(error) => SpanContent::Unknown { reason: error.to_string() },
     }
 }
 

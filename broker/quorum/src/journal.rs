@@ -17,7 +17,7 @@ use thiserror::Error;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use crate::disk::{Append, Disk};
-use crate::disk_space::{Room, is_want_of_room};
+use crate::disk_space::{DiskSpace, is_out_of_space};
 use crate::frame;
 use crate::writer::{Done, Job, State, Writer};
 
@@ -37,7 +37,7 @@ pub enum JournalError {
         "{path}: corrupt at byte {at}, before data that was synced later (byte {proof}). A voter that loses its \
          state may elect two leaders: remove this node from the quorum, empty its directory, and add it again"
     )]
-    Damaged {
+    Corrupt {
         /// The path of the journal.
         path: PathBuf,
         /// The byte offset of the first invalid frame.
@@ -61,7 +61,7 @@ pub enum JournalError {
 pub(crate) struct Journal {
     jobs: Option<UnboundedSender<Job>>,
     thread: Option<JoinHandle<()>>,
-    room: Arc<Room>,
+    space: Arc<DiskSpace>,
     /// The bytes of reserved disk space that are still unused.
     left: Arc<AtomicU64>,
 }
@@ -72,24 +72,24 @@ impl Journal {
         let path = Path::new(&disk.name()).join(name);
         let io = |error| JournalError::Io { path: path.clone(), error };
         let bytes = disk.load(name).map_err(io)?.unwrap_or_default();
-        let scan = frame::scan(&bytes).map_err(|frame::Damage { at, proof }| JournalError::Damaged {
+        let scan = frame::scan(&bytes).map_err(|frame::Corruption { at, proof }| JournalError::Corrupt {
             path: path.clone(),
             at,
             proof,
         })?;
         let payloads = scan.frames.iter().map(|frame| frame.payload.to_vec()).collect();
         let next = scan.frames.last().map_or(1, |frame| frame.sync + 1);
-        let room: Arc<Room> = Arc::default();
-        let state = State::new(disk, name, (scan.sound as u64, next), &room).map_err(io)?;
+        let space: Arc<DiskSpace> = Arc::default();
+        let state = State::new(disk, name, (scan.intact as u64, next), &space).map_err(io)?;
         let left = state.left();
         let (jobs, receiver) = unbounded_channel();
         let thread = disk.run(Writer { state, jobs: receiver }).map_err(io)?;
-        Ok((Journal { jobs: Some(jobs), thread, room, left }, payloads))
+        Ok((Journal { jobs: Some(jobs), thread, space, left }, payloads))
     }
 
     /// The tracker of whether the journal's disk is full.
-    pub(crate) fn room(&self) -> &Arc<Room> {
-        &self.room
+    pub(crate) fn space(&self) -> &Arc<DiskSpace> {
+        &self.space
     }
 
     /// Reserves disk space for this many more bytes. On a file system that cannot reserve space, `done` gets a success
@@ -98,26 +98,26 @@ impl Journal {
         if self.left.load(Ordering::Relaxed) >= bytes {
             done(Ok(()));
         } else {
-            self.ask(Job::Reserve { bytes, done });
+            self.submit(Job::Reserve { bytes, done });
         }
     }
 
     /// Appends records after those of earlier calls. The writer calls `done` once they are synced.
     pub(crate) fn append(&self, payloads: Vec<Vec<u8>>, done: Done) {
-        self.ask(Job::Append { payloads, done });
+        self.submit(Job::Append { payloads, done });
     }
 
     /// Appends records that may be lost in a crash; they cost no sync of their own.
     pub(crate) fn note(&self, payloads: Vec<Vec<u8>>) {
-        self.ask(Job::Note { payloads });
+        self.submit(Job::Note { payloads });
     }
 
     /// Replaces the journal's content, including all earlier appends, with these records.
     pub(crate) fn rewrite(&self, payloads: Vec<Vec<u8>>, done: Done) {
-        self.ask(Job::Rewrite { payloads, done });
+        self.submit(Job::Rewrite { payloads, done });
     }
 
-    fn ask(&self, job: Job) {
+    fn submit(&self, job: Job) {
         let sent = self.jobs.as_ref().map(|jobs| jobs.send(job));
         if let Some(Err(unsent)) = sent
             && let Job::Append { done, .. } | Job::Rewrite { done, .. } | Job::Reserve { done, .. } = unsent.0
@@ -129,7 +129,7 @@ impl Journal {
 
 impl Drop for Journal {
     fn drop(&mut self) {
-        self.room.close();
+        self.space.close();
         self.jobs = None;
         if let Some(thread) = self.thread.take() {
             // The panic hook has already reported a panic of the writer, and its callers have seen their callbacks
@@ -243,7 +243,7 @@ impl Append for File {
     fn reserve(&mut self, length: u64, more: u64) -> io::Result<()> {
         let reserved = rustix::fs::fallocate(&*self, FallocateFlags::KEEP_SIZE, length, more);
         // Some file systems do not support `fallocate`. On those, only a write detects a full disk.
-        reserved.map_err(io::Error::from).or_else(|error| if is_want_of_room(&error) { Err(error) } else { Ok(()) })
+        reserved.map_err(io::Error::from).or_else(|error| if is_out_of_space(&error) { Err(error) } else { Ok(()) })
     }
 }
 

@@ -11,7 +11,7 @@ use openraft::raft::ClientWriteResponse;
 use openraft::{ChangeMembers, Raft, RaftMetrics, ServerState};
 use tokio::sync::watch;
 
-use crate::clock::Pendulum;
+use crate::clock::TickSwitch;
 use crate::machine::Machine;
 use crate::network::Network;
 use crate::node::Inner;
@@ -20,7 +20,7 @@ use crate::silence::Silence;
 use crate::store::{Peer, TypeConfig};
 use crate::tasks::{QuorumTask, Tasks};
 use crate::transport::Target;
-use crate::wire::Ask;
+use crate::wire::RequestKind;
 
 /// This node's view of the quorum's leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -37,16 +37,16 @@ pub struct Leadership {
 /// Spawns the task that derives the [`Leadership`] from openraft's metrics, until openraft shuts down.
 pub(crate) fn watch(
     raft: &Raft<TypeConfig>,
-    mut judge: Judge,
-    pendulum: Pendulum,
+    mut tracker: Tracker,
+    tick_switch: TickSwitch,
     tasks: &Tasks,
 ) -> watch::Receiver<Leadership> {
-    let (mut metrics, lease, mut resigning) = (raft.metrics(), judge.lease, judge.resigning.clone());
-    let first = judge.judge(&metrics.borrow_and_update());
+    let (mut metrics, lease, mut resigning) = (raft.metrics(), tracker.lease, tracker.resigning.clone());
+    let first = tracker.evaluate(&metrics.borrow_and_update());
     let (sender, receiver) = watch::channel(first);
     tasks.spawn(QuorumTask::Leadership, async move {
         loop {
-            let ticks = pendulum.follow(&metrics.borrow());
+            let ticks = tick_switch.follow(&metrics.borrow());
             let changed = async {
                 tokio::select! {
                     biased;
@@ -56,14 +56,14 @@ pub(crate) fn watch(
             };
             let changed = if ticks { tokio::time::timeout(lease, changed).await } else { Ok(changed.await) };
             let now = match changed {
-                Ok(Ok(())) => judge.judge(&metrics.borrow_and_update()),
+                Ok(Ok(())) => tracker.evaluate(&metrics.borrow_and_update()),
                 Ok(Err(_)) => Leadership { leader: None, ready: false, ..*sender.borrow() },
                 // openraft has published nothing for a whole lease, perhaps because a write blocks it. Its last metrics
                 // may be stale.
-                Err(_) => judge.silent(&metrics.borrow()),
+                Err(_) => tracker.evaluate_stalled(&metrics.borrow()),
             };
-            if sender.borrow().ready && !now.ready && !judge.has_lease(&metrics.borrow()) {
-                judge.silence.back_off();
+            if sender.borrow().ready && !now.ready && !tracker.has_lease(&metrics.borrow()) {
+                tracker.silence.back_off();
             }
             sender.send_if_modified(|known| std::mem::replace(known, now) != now);
             let fatal = metrics.borrow().running_state.clone().err().filter(|fatal| *fatal != Fatal::Stopped);
@@ -81,7 +81,7 @@ pub(crate) fn watch(
 }
 
 /// Derives the [`Leadership`] from openraft's metrics, the leader's lease, and the time since the last heartbeat.
-pub(crate) struct Judge {
+pub(crate) struct Tracker {
     id: u64,
     lease: Duration,
     /// The term in which this node became the leader, and its last log index at that time. The node is ready once it
@@ -92,17 +92,17 @@ pub(crate) struct Judge {
     resigning: watch::Receiver<bool>,
 }
 
-impl Judge {
+impl Tracker {
     pub(crate) fn new(
         options: &Options,
         network: Network,
         silence: Arc<Silence>,
         resigning: watch::Receiver<bool>,
-    ) -> Judge {
-        Judge { id: options.id, lease: options.election_timeout, since: None, network, silence, resigning }
+    ) -> Tracker {
+        Tracker { id: options.id, lease: options.election_timeout, since: None, network, silence, resigning }
     }
 
-    fn judge(&mut self, metrics: &RaftMetrics<u64, Peer>) -> Leadership {
+    fn evaluate(&mut self, metrics: &RaftMetrics<u64, Peer>) -> Leadership {
         let term = metrics.current_term;
         let ended = metrics.running_state.is_err();
         // A leader that was removed from the voters stays openraft's leader until the removal is committed, but must
@@ -128,14 +128,15 @@ impl Judge {
     /// Whether a majority has acknowledged this leader within the election timeout, and the leader has not resigned
     /// since.
     fn has_lease(&self, metrics: &RaftMetrics<u64, Peer>) -> bool {
-        !*self.resigning.borrow() && self.network.is_heard(self.id, metrics.membership_config.membership(), self.lease)
+        !*self.resigning.borrow()
+            && self.network.has_majority(self.id, metrics.membership_config.membership(), self.lease)
     }
 
     /// The leadership after openraft has published no metrics for a whole lease. Only a single voter stays the leader,
     /// because no other node can have replaced it.
-    fn silent(&mut self, metrics: &RaftMetrics<u64, Peer>) -> Leadership {
+    fn evaluate_stalled(&mut self, metrics: &RaftMetrics<u64, Peer>) -> Leadership {
         if metrics.membership_config.voter_ids().eq([self.id]) {
-            return self.judge(metrics);
+            return self.evaluate(metrics);
         }
         Leadership { leader: self.other_leader(metrics), term: metrics.current_term, ready: false }
     }
@@ -148,13 +149,13 @@ impl Judge {
 
 /// Spawns the task that stops this node's heartbeats while it cannot read a committed command, so that another voter
 /// takes over. A single voter stays the leader. In either case, the node still votes and stores the log.
-pub(crate) fn leave_to_those_who_follow<M: Machine>(inner: &Arc<Inner<M>>) {
+pub(crate) fn step_down_on_unreadable_commands<M: Machine>(inner: &Arc<Inner<M>>) {
     let (mut metrics, tasks) = (inner.raft.metrics(), inner.tasks.clone());
     let (inner, mut leads) = (Arc::downgrade(inner), true);
     tasks.spawn(QuorumTask::Upkeep, async move {
         while metrics.changed().await.is_ok() {
             let Some(node) = inner.upgrade() else { return };
-            let may_lead = node.machine.read(M::follows) || node.is_alone();
+            let may_lead = node.machine.read(M::has_read_all) || node.is_alone();
             if may_lead != std::mem::replace(&mut leads, may_lead) {
                 // Without heartbeats, the followers elect another leader.
                 node.raft.runtime_config().heartbeat(may_lead);
@@ -175,13 +176,13 @@ pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
     let voters = membership.voter_ids().filter(|id| *id != inner.options.id);
     for (id, peer) in voters.filter_map(|id| Some((id, membership.get_node(&id)?))) {
         let (network, target) = (inner.network.clone(), Target { id, address: inner.network.address(id, peer) });
-        inner.runtime.spawn(async move { drop(network.greet(target, Ask::Resign).await) });
+        inner.runtime.spawn(async move { drop(network.greet(target, RequestKind::Resign).await) });
     }
     let node = Arc::downgrade(inner);
     inner.runtime.spawn(async move {
         tokio::time::sleep(2 * timeout).await;
         let Some(node) = node.upgrade() else { return };
-        node.raft.runtime_config().heartbeat(node.machine.read(M::follows) || node.is_alone());
+        node.raft.runtime_config().heartbeat(node.machine.read(M::has_read_all) || node.is_alone());
         node.resigning.send_replace(false);
     });
     true
@@ -193,8 +194,11 @@ pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
 /// lost the leader retries a few times, one of them gets the votes. The pauses grow, because a vote can take longer
 /// than the first pauses. Candidates would then keep deposing each other, and each new leader before its first
 /// heartbeat.
-pub(crate) fn seek_another<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
-    if inner.options.id == lost || !inner.machine.read(M::follows) || inner.seeking.swap(true, Ordering::SeqCst) {
+pub(crate) fn elect_early<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
+    if inner.options.id == lost
+        || !inner.machine.read(M::has_read_all)
+        || inner.is_electing_early.swap(true, Ordering::SeqCst)
+    {
         return;
     }
     let (raft, timeout) = (inner.raft.clone(), inner.options.election_timeout);
@@ -214,7 +218,7 @@ pub(crate) fn seek_another<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
             }
         }
         if let Some(inner) = inner.upgrade() {
-            inner.seeking.store(false, Ordering::SeqCst);
+            inner.is_electing_early.store(false, Ordering::SeqCst);
         }
     });
 }
@@ -222,7 +226,7 @@ pub(crate) fn seek_another<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
 /// Spawns the task that maintains the membership while this node is the leader. It completes a joint configuration that
 /// an earlier leader left unfinished, and writes the members' addresses and directory ids to the log. Until the ids are
 /// in the log, a node that never had contact with a member cannot detect that this member has lost its directory.
-pub(crate) fn tend<M: Machine>(inner: &Arc<Inner<M>>) {
+pub(crate) fn maintain_membership<M: Machine>(inner: &Arc<Inner<M>>) {
     let (tasks, mut leadership) = (inner.tasks.clone(), inner.leadership.clone());
     let (inner, pause) = (Arc::downgrade(inner), inner.options.heartbeat);
     tasks.spawn(QuorumTask::Upkeep, async move {
@@ -230,7 +234,7 @@ pub(crate) fn tend<M: Machine>(inner: &Arc<Inner<M>>) {
             // The members' directory ids arrive with their responses to the first heartbeats.
             tokio::time::sleep(pause).await;
             let Some(inner) = inner.upgrade() else { return };
-            let done = tend_once(&inner).await;
+            let done = update_membership(&inner).await;
             drop(inner);
             if done && leadership.changed().await.is_err() {
                 return;
@@ -257,14 +261,14 @@ pub(crate) async fn outcome(
         biased;
         changed = change => changed,
         () = deposed => {
-            let nobody = ForwardToLeader { leader_id: None, leader_node: None };
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(nobody)))
+            let unknown_leader = ForwardToLeader { leader_id: None, leader_node: None };
+            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(unknown_leader)))
         }
     }
 }
 
 /// Commits at most one pending update of the membership. Returns true if the membership needs no more updates.
-async fn tend_once<M: Machine>(inner: &Inner<M>) -> bool {
+async fn update_membership<M: Machine>(inner: &Inner<M>) -> bool {
     let _one_at_a_time = inner.changing.lock().await;
     if !inner.is_leader() {
         return false;

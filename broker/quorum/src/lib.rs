@@ -65,7 +65,7 @@ mod writer;
 
 pub use directory::DirectoryId;
 pub use disk::{Append, Disk};
-pub use disk_space::Room;
+pub use disk_space::DiskSpace;
 pub use identity::stored_cluster_id;
 pub use journal::JournalError;
 pub use leadership::Leadership;
@@ -78,5 +78,5 @@ pub use recovery::{Recovery, Survivor};
 pub use store::{Command, Peer, Reply, Store, TypeConfig};
 pub use tasks::QuorumTask;
 pub use transport::{Call, CallError, NoTransport, Target, Transport};
-pub use wire::{MESSAGE_MAX, Refusal, WireError};
+pub use wire::{MESSAGE_MAX, Rejection, WireError};
 pub use writer::Writer;

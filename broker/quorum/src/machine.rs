@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::disk::Disk;
-use crate::disk_space::{AGAIN, Room, is_want_of_room};
+use crate::disk_space::{DiskSpace, RETRY_PAUSE, is_out_of_space};
 use crate::frame;
 use crate::store::{Command, Peer, Reply, TypeConfig};
 
@@ -44,7 +44,7 @@ pub trait Machine: Send + 'static {
     fn apply(&mut self, at: At, command: Command) -> Reply;
     /// Whether the state machine could read every command that it was given. If not, its node creates no snapshot, so
     /// that the command stays in the log for a later release, and does not lead.
-    fn follows(&self) -> bool {
+    fn has_read_all(&self) -> bool {
         true
     }
     /// Returns a closure that serializes the current state. The closure runs on another thread while further commands
@@ -87,13 +87,13 @@ pub struct StateMachine<M> {
     /// true after [`StateMachine::close`].
     saving: Arc<tokio::sync::Mutex<bool>>,
     applied: watch::Sender<At>,
-    kept: watch::Sender<Kept>,
-    room: Arc<Room>,
+    status: watch::Sender<SnapshotStatus>,
+    space: Arc<DiskSpace>,
 }
 
 /// The status of the snapshot on the disk.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Kept {
+pub(crate) struct SnapshotStatus {
     /// The last entry that the snapshot covers.
     pub(crate) upto: Option<LogId<u64>>,
     /// Writing a newer snapshot has failed, and no further one will be written.
@@ -103,8 +103,8 @@ pub(crate) struct Kept {
 impl<M> Clone for StateMachine<M> {
     fn clone(&self) -> Self {
         let (state, disk, saving) = (Arc::clone(&self.state), Arc::clone(&self.disk), Arc::clone(&self.saving));
-        let (applied, kept, room) = (self.applied.clone(), self.kept.clone(), Arc::clone(&self.room));
-        StateMachine { state, disk, saving, applied, kept, room }
+        let (applied, status, space) = (self.applied.clone(), self.status.clone(), Arc::clone(&self.space));
+        StateMachine { state, disk, saving, applied, status, space }
     }
 }
 
@@ -116,22 +116,22 @@ struct Head {
 
 impl<M: Machine> StateMachine<M> {
     /// Creates the state machine, and restores the snapshot on the disk, if one exists.
-    pub fn open(disk: Arc<dyn Disk>, machine: M, room: Arc<Room>) -> io::Result<StateMachine<M>> {
+    pub fn open(disk: Arc<dyn Disk>, machine: M, space: Arc<DiskSpace>) -> io::Result<StateMachine<M>> {
         let membership = StoredMembership::default();
         let mut state = State { machine, applied: None, membership, snapshot: None, snapshots: 0 };
         if let Some(bytes) = disk.load(SNAPSHOT)? {
             let wrong = |why| io::Error::other(format!("{SNAPSHOT}: {why}"));
             let (meta, data) = decode(&bytes).map_err(wrong)?;
-            state.take(meta, data).map_err(wrong)?;
+            state.restore(meta, data).map_err(wrong)?;
         }
         let applied = watch::Sender::new(state.applied.as_ref().map(At::of).unwrap_or_default());
-        let kept = watch::Sender::new(Kept { upto: state.applied, failed: false });
-        Ok(StateMachine { state: Arc::new(Mutex::new(state)), disk, saving: Arc::default(), applied, kept, room })
+        let status = watch::Sender::new(SnapshotStatus { upto: state.applied, failed: false });
+        Ok(StateMachine { state: Arc::new(Mutex::new(state)), disk, saving: Arc::default(), applied, status, space })
     }
 
     /// Watches the status of the snapshot on the disk.
-    pub(crate) fn kept(&self) -> watch::Receiver<Kept> {
-        self.kept.subscribe()
+    pub(crate) fn snapshot_status(&self) -> watch::Receiver<SnapshotStatus> {
+        self.status.subscribe()
     }
 
     /// The last membership that was applied.
@@ -154,7 +154,7 @@ impl<M: Machine> StateMachine<M> {
         });
         let read: io::Result<Option<Loaded>> = read.await.unwrap_or_else(|error| Err(io::Error::other(error)));
         match read {
-            Err(error) if is_want_of_room(&error) => match self.now().await? {
+            Err(error) if is_out_of_space(&error) => match self.snapshot_current().await? {
                 Some((meta, data)) => Ok(Some(Loaded { meta, data: data.into() })),
                 None => Err(error),
             },
@@ -164,10 +164,10 @@ impl<M: Machine> StateMachine<M> {
 
     /// Serializes the current state, without storing it or blocking further commands. Returns `None` if the state
     /// machine could not read a command, because the snapshot would claim to cover that command.
-    async fn now(&self) -> io::Result<Option<(Meta, Vec<u8>)>> {
+    async fn snapshot_current(&self) -> io::Result<Option<(Meta, Vec<u8>)>> {
         let (meta, data) = {
             let mut state = self.state.lock();
-            if !state.machine.follows() {
+            if !state.machine.has_read_all() {
                 return Ok(None);
             }
             state.snapshots += 1;
@@ -184,46 +184,46 @@ impl<M: Machine> StateMachine<M> {
         self.applied.subscribe()
     }
 
-    fn tell(&self) {
+    fn publish_applied(&self) {
         let applied = self.state.lock().applied.as_ref().map(At::of).unwrap_or_default();
         self.applied.send_if_modified(|known| std::mem::replace(known, applied) != applied);
     }
 
     /// Runs a closure on the application's state machine. No command is applied meanwhile.
-    pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        look(&self.state.lock().machine)
+    pub fn read<T>(&self, inspect: impl FnOnce(&M) -> T) -> T {
+        inspect(&self.state.lock().machine)
     }
 
-    /// Writes a snapshot unless a newer one is stored, and retries while the disk is full. `all_waits` means that
+    /// Writes a snapshot unless a newer one is stored, and retries while the disk is full. `blocks_raft` means that
     /// openraft is blocked by this write. The node then reports its full disk and rejects requests, which would
     /// otherwise queue in memory.
-    async fn save(&self, meta: &Meta, data: &[u8], all_waits: bool) -> Stored<()> {
-        let mut told = false;
+    async fn save(&self, meta: &Meta, data: &[u8], blocks_raft: bool) -> Stored<()> {
+        let mut has_warned = false;
         let bytes = Arc::new(encode(meta, data));
         let error = loop {
             match self.try_to_save(meta, &bytes).await {
                 Ok(()) => {
-                    if told && all_waits {
-                        self.room.tell(None);
+                    if has_warned && blocks_raft {
+                        self.space.report(None);
                     }
                     return Ok(());
                 }
-                Err(error) if is_want_of_room(&error) && !self.room.is_closed() => {
-                    if all_waits {
-                        self.room.tell(Some(&error));
+                Err(error) if is_out_of_space(&error) && !self.space.is_closed() => {
+                    if blocks_raft {
+                        self.space.report(Some(&error));
                     }
-                    if !std::mem::replace(&mut told, true) {
+                    if !std::mem::replace(&mut has_warned, true) {
                         tracing::warn!(
                             %error,
                             "no disk space for a metadata snapshot; it is written when space is available"
                         );
                     }
-                    tokio::time::sleep(AGAIN).await;
+                    tokio::time::sleep(RETRY_PAUSE).await;
                 }
                 Err(error) => break error,
             }
         };
-        self.kept.send_modify(|kept| kept.failed = true);
+        self.status.send_modify(|status| status.failed = true);
         Err(StorageIOError::write_snapshot(Some(meta.signature()), AnyError::new(&error)).into())
     }
 
@@ -249,13 +249,13 @@ impl<M: Machine> StateMachine<M> {
         let written = tokio::task::spawn_blocking(move || disk.replace(SNAPSHOT, &bytes)).await;
         written.unwrap_or_else(|error| Err(io::Error::other(error)))?;
         self.state.lock().snapshot = Some(meta.clone());
-        self.kept.send_modify(|kept| kept.upto = meta.last_log_id);
+        self.status.send_modify(|status| status.upto = meta.last_log_id);
         Ok(())
     }
 }
 
 impl<M: Machine> State<M> {
-    fn take(&mut self, meta: Meta, data: Vec<u8>) -> Result<(), String> {
+    fn restore(&mut self, meta: Meta, data: Vec<u8>) -> Result<(), String> {
         self.machine.restore(&data)?;
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
@@ -268,36 +268,36 @@ fn encode(meta: &Meta, data: &[u8]) -> Vec<u8> {
     let head = serde_json::to_vec(&Head { meta: meta.clone() }).expect("ids, numbers and addresses");
     let mut bytes = Vec::with_capacity(head.len() + data.len() + 64);
     frame::encode(1, &head, &mut bytes);
-    data.chunks(frame::PAYLOAD_MAX).for_each(|piece| frame::encode(1, piece, &mut bytes));
+    data.chunks(frame::PAYLOAD_MAX).for_each(|chunk| frame::encode(1, chunk, &mut bytes));
     // The end marker reveals a file that was truncated between two frames.
     frame::encode(1, END, &mut bytes);
     bytes
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<(Meta, Vec<u8>), String> {
-    let scan = frame::scan(bytes).map_err(|damage| format!("corrupt at byte {}", damage.at))?;
+    let scan = frame::scan(bytes).map_err(|corruption| format!("corrupt at byte {}", corruption.at))?;
     match &scan.frames[..] {
-        [head, pieces @ .., end] if scan.sound == bytes.len() && end.payload == END => {
+        [head, chunks @ .., end] if scan.intact == bytes.len() && end.payload == END => {
             let head: Head = serde_json::from_slice(head.payload).map_err(|error| error.to_string())?;
-            let pieces: Vec<&[u8]> = pieces.iter().map(|piece| piece.payload).collect();
-            Ok((head.meta, pieces.concat()))
+            let chunks: Vec<&[u8]> = chunks.iter().map(|chunk| chunk.payload).collect();
+            Ok((head.meta, chunks.concat()))
         }
-        _ => Err(format!("corrupt at byte {}", scan.sound)),
+        _ => Err(format!("corrupt at byte {}", scan.intact)),
     }
 }
 
 impl<M: Machine> RaftSnapshotBuilder<TypeConfig> for StateMachine<M> {
     async fn build_snapshot(&mut self) -> Stored<Snapshot<TypeConfig>> {
         let (meta, data) = loop {
-            let now = self.now().await;
+            let now = self.snapshot_current().await;
             if let Some(now) = now.map_err(|error| StorageIOError::read_state_machine(AnyError::new(&error)))? {
                 break now;
             }
-            if self.room.is_closed() {
+            if self.space.is_closed() {
                 let why = AnyError::error("this node cannot read all committed entries");
                 return Err(StorageIOError::read_state_machine(why).into());
             }
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_PAUSE).await;
         };
         self.save(&meta, &data, false).await?;
         Ok(Snapshot { meta, snapshot: Box::new(Cursor::new(data)) })
@@ -331,7 +331,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for StateMachine<M> {
             });
         }
         drop(state);
-        self.tell();
+        self.publish_applied();
         Ok(replies)
     }
 
@@ -346,9 +346,9 @@ impl<M: Machine> RaftStateMachine<TypeConfig> for StateMachine<M> {
     async fn install_snapshot(&mut self, meta: &Meta, snapshot: Box<Cursor<Vec<u8>>>) -> Stored<()> {
         let data = snapshot.into_inner();
         self.save(meta, &data, true).await?;
-        let taken = self.state.lock().take(meta.clone(), data);
+        let taken = self.state.lock().restore(meta.clone(), data);
         taken.map_err(|why| StorageIOError::read_snapshot(Some(meta.signature()), AnyError::error(why)))?;
-        self.tell();
+        self.publish_applied();
         Ok(())
     }
 

@@ -52,7 +52,7 @@ pub enum MembershipError {
     Busy,
     /// The node to add is already a voter.
     #[error("node {id} is already a member of the quorum, at {address}")]
-    Known {
+    AlreadyVoter {
         /// The voter's node id.
         id: u64,
         /// The voter's current address.
@@ -84,7 +84,7 @@ pub enum MembershipError {
     },
     /// The node to add is unreachable, has another identity than the requested one, or belongs to another quorum.
     #[error("the node at {address} cannot be added: {why}")]
-    NotThere {
+    CannotAdd {
         /// The requested address.
         address: String,
         /// A description of the failure or the mismatch.
@@ -92,7 +92,7 @@ pub enum MembershipError {
     },
     /// The disk has no space for the change. Nothing was changed.
     #[error("no disk space for the metadata log, so nothing was changed: {why}. Free some space and retry")]
-    NoRoom {
+    NoDiskSpace {
         /// The file system's error message.
         why: String,
     },
@@ -124,7 +124,7 @@ pub struct MemberStatus {
     pub since_contact: Option<Duration>,
     /// The error of the last exchange, if the member rejected a request or sent an invalid response, as after the loss
     /// of its directory.
-    pub refused: Option<String>,
+    pub last_error: Option<String>,
     /// The latest generation of commands that the member can read; `None` until it has responded to this node.
     pub reads: Option<u16>,
 }
@@ -176,10 +176,10 @@ impl<M: Machine> Quorum<M> {
         let status = |(id, member)| {
             let matched = replication.get(&id).copied().flatten().map(|id| id.index);
             let since_contact = self.inner.network.since_contact(id).filter(|_| leads && id != self.inner.options.id);
-            let refused = self.inner.network.refused(id);
+            let last_error = self.inner.network.last_error(id);
             let own = (id == self.inner.options.id).then_some(self.inner.options.reads);
             let reads = own.or_else(|| self.inner.network.reads(id));
-            (id, MemberStatus { member, matched, since_contact, refused, reads })
+            (id, MemberStatus { member, matched, since_contact, last_error, reads })
         };
         Status {
             leader: leadership.leader,
@@ -199,25 +199,25 @@ impl<M: Machine> Quorum<M> {
         directory: Option<DirectoryId>,
     ) -> Result<(), MembershipError> {
         let address = address.to_owned();
-        let not_there = |why: String| MembershipError::NotThere { address: address.clone(), why };
+        let cannot_add = |why: String| MembershipError::CannotAdd { address: address.clone(), why };
         let known = self.members().remove(&id);
         if let Some(known) = known.as_ref().filter(|known| known.voter) {
-            return Err(MembershipError::Known { id, address: known.address.clone() });
+            return Err(MembershipError::AlreadyVoter { id, address: known.address.clone() });
         }
-        let hello = self.inner.network.hello(Target { id, address: address.clone() }).await.map_err(not_there)?;
+        let hello = self.inner.network.hello(Target { id, address: address.clone() }).await.map_err(cannot_add)?;
         if directory.is_some_and(|directory| directory != hello.directory) {
-            return Err(not_there(format!("its directory is {}", hello.directory)));
+            return Err(cannot_add(format!("its directory is {}", hello.directory)));
         }
         if hello.last.is_some() && hello.generation != self.inner.identities.generation() {
-            return Err(not_there(OTHER_GENERATION.to_owned()));
+            return Err(cannot_add(OTHER_GENERATION.to_owned()));
         }
         // A node that was removed from this quorum may list voters that were removed later, so unknown voters are
         // accepted if it lists this leader too. A node that lists only itself is a separate single-voter quorum.
-        let stranger = |voter: &u64| *voter != id && !self.members().contains_key(voter);
+        let is_unknown = |voter: &u64| *voter != id && !self.members().contains_key(voter);
         let knows_us = hello.voters.contains(&self.inner.options.id);
-        let elsewhere = (hello.voters.iter().any(stranger) && !knows_us) || hello.voters.iter().eq([&id]);
+        let elsewhere = (hello.voters.iter().any(is_unknown) && !knows_us) || hello.voters.iter().eq([&id]);
         if elsewhere && !hello.voters.is_empty() {
-            return Err(not_there(format!("it belongs to a different quorum, of nodes {:?}", hello.voters)));
+            return Err(cannot_add(format!("it belongs to a different quorum, of nodes {:?}", hello.voters)));
         }
         let peer = Peer { address, directory: Some(hello.directory) };
         let is_same = |known: &Member| known.address == peer.address && known.directory == peer.directory;
@@ -228,14 +228,14 @@ impl<M: Machine> Quorum<M> {
             if known.is_some() {
                 self.remove_learner(id).await?;
             }
-            self.within(move |raft| async move { raft.add_learner(id, peer, false).await }).await?;
+            self.run_change(move |raft| async move { raft.add_learner(id, peer, false).await }).await?;
         }
-        self.catches_up(id).await
+        self.wait_until_caught_up(id).await
     }
 
     /// Waits until a learner has nearly all of the log. It may never catch up, so this wait does not block other
     /// membership changes.
-    async fn catches_up(&self, id: u64) -> Result<(), MembershipError> {
+    async fn wait_until_caught_up(&self, id: u64) -> Result<(), MembershipError> {
         let options = &self.inner.options;
         let (within, missing) = (options.request_timeout, options.snapshot_entries + options.kept_entries);
         let is_near = |now: &RaftMetrics<u64, Peer>| {
@@ -248,7 +248,7 @@ impl<M: Machine> Quorum<M> {
         };
         let mut metrics = self.inner.raft.metrics();
         let is_near = tokio::time::timeout(within, metrics.wait_for(is_near)).await.is_ok();
-        let behind = || MembershipError::Behind { id, within, why: self.inner.network.refused(id) };
+        let behind = || MembershipError::Behind { id, within, why: self.inner.network.last_error(id) };
         if is_near { Ok(()) } else { Err(behind()) }
     }
 
@@ -259,7 +259,7 @@ impl<M: Machine> Quorum<M> {
             Some(member) if member.voter => Ok(()),
             Some(_) => {
                 let change = ChangeMembers::AddVoterIds([id].into());
-                self.within(|raft| async move { raft.change_membership(change, false).await }).await
+                self.run_change(|raft| async move { raft.change_membership(change, false).await }).await
             }
         }
     }
@@ -281,7 +281,7 @@ impl<M: Machine> Quorum<M> {
                 self.add_learner(*id, address, None).await?;
             }
             let change = ChangeMembers::AddVoterIds(founders.keys().copied().collect());
-            self.within(|raft| async move { raft.change_membership(change, false).await }).await?;
+            self.run_change(|raft| async move { raft.change_membership(change, false).await }).await?;
         }
         self.inner.identities.end_seeding().map_err(|error| MembershipError::Fatal(error.to_string()))
     }
@@ -289,7 +289,7 @@ impl<M: Machine> Quorum<M> {
     /// Removes a learner from the quorum. openraft rejects the change if the learner has become a voter meanwhile.
     pub async fn remove_learner(&self, id: u64) -> Result<(), MembershipError> {
         let learner = ChangeMembers::RemoveNodes([id].into());
-        self.within(|raft| async move { raft.change_membership(learner, false).await }).await
+        self.run_change(|raft| async move { raft.change_membership(learner, false).await }).await
     }
 
     /// Removes a voter or a learner from the quorum. A leader that removes itself steps down.
@@ -310,7 +310,7 @@ impl<M: Machine> Quorum<M> {
                 ChangeMembers::RemoveVoters([id].into())
             }
         };
-        self.within(|raft| async move { raft.change_membership(change, false).await }).await
+        self.run_change(|raft| async move { raft.change_membership(change, false).await }).await
     }
 
     /// Waits until a majority of these voters follows this node, and returns false on a timeout. Returns true if this
@@ -318,7 +318,7 @@ impl<M: Machine> Quorum<M> {
     async fn is_followed_by(&self, voters: &BTreeSet<u64>) -> bool {
         let (options, network) = (&self.inner.options, &self.inner.network);
         let followed = async {
-            while self.inner.is_leader() && !network.is_heard_by(voters, options.id, options.election_timeout) {
+            while self.inner.is_leader() && !network.has_majority_of(voters, options.id, options.election_timeout) {
                 tokio::time::sleep(options.heartbeat).await;
             }
         };
@@ -327,12 +327,12 @@ impl<M: Machine> Quorum<M> {
 
     /// Runs a membership change in a task of its own, and waits for it for the request timeout. The change continues
     /// after a timeout, because an unfinished one would leave a joint configuration, which needs two majorities.
-    async fn within<F>(&self, change: impl FnOnce(Raft<TypeConfig>) -> F) -> Result<(), MembershipError>
+    async fn run_change<F>(&self, change: impl FnOnce(Raft<TypeConfig>) -> F) -> Result<(), MembershipError>
     where
         F: Future<Output = Changed> + Send + 'static,
     {
-        if let Some(why) = self.inner.store.room().missing().borrow().clone() {
-            return Err(MembershipError::NoRoom { why });
+        if let Some(why) = self.inner.store.space().shortage().borrow().clone() {
+            return Err(MembershipError::NoDiskSpace { why });
         }
         let within = self.inner.options.request_timeout;
         let lock = Arc::clone(&self.inner.changing).lock_owned();

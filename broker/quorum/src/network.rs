@@ -24,12 +24,12 @@ use crate::machine::At;
 use crate::options::{Options, Voters};
 use crate::store::{Peer, TypeConfig};
 use crate::transport::{CallError, Target, Transport};
-use crate::wire::{self, Answer, Ask, Hello, Refusal, Request, Response, Route};
+use crate::wire::{self, Hello, Rejection, Request, RequestKind, Response, ResponseKind, Route};
 
 /// An AppendEntries request of more than this many bytes is split.
-const APPEND: usize = 8 << 20;
+const MAX_APPEND_BYTES: usize = 8 << 20;
 /// The size of the chunks in which a snapshot is sent, in bytes.
-const PIECE: usize = 4 << 20;
+const CHUNK_BYTES: usize = 4 << 20;
 
 /// The error message for a node that belongs to another generation of the quorum.
 pub(crate) const OTHER_GENERATION: &str = "it has the metadata of another quorum of this cluster, from before or after a \
@@ -47,22 +47,22 @@ pub(crate) struct Network {
     /// The timeout of an AppendEntries request.
     append_timeout: Duration,
     backoff: Duration,
-    heard: Arc<Mutex<BTreeMap<u64, Heard>>>,
+    contacts: Arc<Mutex<BTreeMap<u64, Contact>>>,
     /// Computes [`Route::named`] for outgoing requests. It is set once openraft has started.
-    named: Arc<OnceLock<WhereNamed>>,
+    named: Arc<OnceLock<NamedAt>>,
 }
 
-type WhereNamed = Box<dyn Fn() -> Option<At> + Send + Sync>;
+type NamedAt = Box<dyn Fn() -> Option<At> + Send + Sync>;
 
 /// The last contact with one member.
 #[derive(Default)]
-struct Heard {
+struct Contact {
     /// When the member last sent a valid response.
-    answered: Option<Instant>,
+    responded_at: Option<Instant>,
     /// When this leader sent the latest AppendEntries request that the member has acknowledged.
-    followed: Option<Instant>,
+    acknowledged_at: Option<Instant>,
     /// The error of the last exchange, if the member rejected the request or sent an invalid response.
-    refused: Option<String>,
+    last_error: Option<String>,
     /// The latest generation of commands that the member can read.
     reads: Option<u16>,
 }
@@ -83,14 +83,14 @@ impl Network {
             request_timeout: options.request_timeout,
             append_timeout: options.election_timeout,
             backoff: options.heartbeat,
-            heard: Arc::default(),
+            contacts: Arc::default(),
             named: Arc::default(),
         }
     }
 
     /// Sets the function that computes [`Route::named`]: the position of the latest membership entry, if that entry
     /// lists this node with its current directory id.
-    pub(crate) fn tell_where_named(&self, named: impl Fn() -> Option<At> + Send + Sync + 'static) {
+    pub(crate) fn set_named_at(&self, named: impl Fn() -> Option<At> + Send + Sync + 'static) {
         let _ = self.named.set(Box::new(named));
     }
 
@@ -107,60 +107,60 @@ impl Network {
 
     /// The time since the member's last valid response.
     pub(crate) fn since_contact(&self, id: u64) -> Option<Duration> {
-        self.heard.lock().get(&id)?.answered.as_ref().map(Instant::elapsed)
+        self.contacts.lock().get(&id)?.responded_at.as_ref().map(Instant::elapsed)
     }
 
     /// Whether a majority of the voters has acknowledged a request that the leader `own` sent within the given time.
     /// openraft's own record is too optimistic, because it attributes a late response to the latest request.
-    pub(crate) fn is_heard(&self, own: u64, membership: &Membership<u64, Peer>, within: Duration) -> bool {
-        membership.get_joint_config().iter().all(|voters| self.is_heard_by(voters, own, within))
+    pub(crate) fn has_majority(&self, own: u64, membership: &Membership<u64, Peer>, within: Duration) -> bool {
+        membership.get_joint_config().iter().all(|voters| self.has_majority_of(voters, own, within))
     }
 
-    /// Like [`Network::is_heard`], for one set of voters.
-    pub(crate) fn is_heard_by(&self, voters: &BTreeSet<u64>, own: u64, within: Duration) -> bool {
-        let heard = self.heard.lock();
-        let followed = |id: &u64| heard.get(id).and_then(|heard| heard.followed);
-        let hears = |id: &&u64| **id == own || followed(id).is_some_and(|at| at.elapsed() <= within);
-        2 * voters.iter().filter(hears).count() > voters.len()
+    /// Like [`Network::has_majority`], for one set of voters.
+    pub(crate) fn has_majority_of(&self, voters: &BTreeSet<u64>, own: u64, within: Duration) -> bool {
+        let contacts = self.contacts.lock();
+        let acknowledged_at = |id: &u64| contacts.get(id).and_then(|contact| contact.acknowledged_at);
+        let has_acknowledged = |id: &&u64| **id == own || acknowledged_at(id).is_some_and(|at| at.elapsed() <= within);
+        2 * voters.iter().filter(has_acknowledged).count() > voters.len()
     }
 
     /// The error of the last exchange with a member, if it rejected the request or sent an invalid response.
-    pub(crate) fn refused(&self, id: u64) -> Option<String> {
-        self.heard.lock().get(&id)?.refused.clone()
+    pub(crate) fn last_error(&self, id: u64) -> Option<String> {
+        self.contacts.lock().get(&id)?.last_error.clone()
     }
 
     /// The latest generation of commands that a member can read; `None` until it has responded.
     pub(crate) fn reads(&self, id: u64) -> Option<u16> {
-        self.heard.lock().get(&id)?.reads
+        self.contacts.lock().get(&id)?.reads
     }
 
     /// Requests the identity and the state of the node at the target's address.
     pub(crate) async fn hello(&self, target: Target) -> Result<Hello, String> {
-        self.greet(target, Ask::Hello).await
+        self.greet(target, RequestKind::Hello).await
     }
 
     /// Sends a request whose response is a [`Hello`].
-    pub(crate) async fn greet(&self, target: Target, ask: Ask) -> Result<Hello, String> {
+    pub(crate) async fn greet(&self, target: Target, kind: RequestKind) -> Result<Hello, String> {
         let own = self.identities.own();
         let route = self.route(target.id, own);
-        let request = wire::encode(&Request { route, ask }, &[]);
-        let answer =
+        let request = wire::encode(&Request { route, kind }, &[]);
+        let bytes =
             self.transport.call(target, request, self.request_timeout).await.map_err(|error| error.to_string())?;
-        match wire::decode::<Response>(&answer).map_err(|error| error.to_string())?.0.answer {
-            Answer::Hello(hello) => Ok(hello),
-            Answer::Refused(refusal) => Err(refusal.to_string()),
+        match wire::decode::<Response>(&bytes).map_err(|error| error.to_string())?.0.kind {
+            ResponseKind::Hello(hello) => Ok(hello),
+            ResponseKind::Refused(rejection) => Err(rejection.to_string()),
             _ => Err("it sent an unexpected response".to_owned()),
         }
     }
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = Line;
+    type Network = MemberClient;
 
-    async fn new_client(&mut self, target: u64, node: &Peer) -> Line {
+    async fn new_client(&mut self, target: u64, node: &Peer) -> MemberClient {
         let target = Target { id: target, address: self.address(target, node) };
-        let way = MemberLink { target, directory: node.directory, network: self.clone() };
-        Line { way: Arc::new(way), appends: JoinSet::new(), heartbeats: JoinSet::new() }
+        let link = MemberLink { target, directory: node.directory, network: self.clone() };
+        MemberClient { link: Arc::new(link), appends: JoinSet::new(), heartbeats: JoinSet::new() }
     }
 }
 
@@ -169,24 +169,24 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 /// openraft waits only one heartbeat interval for the response to an AppendEntries request, and then sends the request
 /// again. A round trip can take longer than that. So abandoned requests stay in flight here, and a late response serves
 /// as the response to the retry.
-pub(crate) struct Line {
-    way: Arc<MemberLink>,
-    appends: JoinSet<Appended>,
+pub(crate) struct MemberClient {
+    link: Arc<MemberLink>,
+    appends: JoinSet<AppendOutcome>,
     /// Heartbeats that are sent instead of a retry while a large AppendEntries request is in flight.
     heartbeats: JoinSet<()>,
 }
 
 /// An AppendEntries request that has ended, with its response or error.
-struct Appended {
+struct AppendOutcome {
     vote: Vote<u64>,
     prev: Option<LogId<u64>>,
     last: Option<LogId<u64>>,
     sent: Instant,
-    answer: Result<Answer, AskError>,
+    result: Result<ResponseKind, RequestError>,
 }
 
 /// An AppendEntries request of more than this many bytes is not retried while an earlier one is in flight.
-const HEAVY: usize = 64 << 10;
+const LARGE_APPEND_BYTES: usize = 64 << 10;
 
 /// Sends requests to one member, and checks that the responses come from that member.
 struct MemberLink {
@@ -203,31 +203,31 @@ pub(crate) fn now() -> Instant {
 
 type Rpc<E> = RPCError<u64, Peer, E>;
 
-enum AskError {
+enum RequestError {
     Unreachable(AnyError),
-    NoAnswer(AnyError),
+    NoResponse(AnyError),
 }
 
-impl<E: std::error::Error> From<AskError> for Rpc<E> {
-    fn from(error: AskError) -> Rpc<E> {
+impl<E: std::error::Error> From<RequestError> for Rpc<E> {
+    fn from(error: RequestError) -> Rpc<E> {
         match error {
-            AskError::Unreachable(error) => RPCError::Unreachable(Unreachable::new(&error)),
-            AskError::NoAnswer(error) => RPCError::Network(NetworkError::new(&error)),
+            RequestError::Unreachable(error) => RPCError::Unreachable(Unreachable::new(&error)),
+            RequestError::NoResponse(error) => RPCError::Network(NetworkError::new(&error)),
         }
     }
 }
 
-impl From<AskError> for StreamingError<TypeConfig, Fatal<u64>> {
-    fn from(error: AskError) -> Self {
+impl From<RequestError> for StreamingError<TypeConfig, Fatal<u64>> {
+    fn from(error: RequestError) -> Self {
         match error {
-            AskError::Unreachable(error) => StreamingError::Unreachable(Unreachable::new(&error)),
-            AskError::NoAnswer(error) => StreamingError::Network(NetworkError::new(&error)),
+            RequestError::Unreachable(error) => StreamingError::Unreachable(Unreachable::new(&error)),
+            RequestError::NoResponse(error) => StreamingError::Network(NetworkError::new(&error)),
         }
     }
 }
 
-fn misfit() -> AskError {
-    AskError::Unreachable(AnyError::error("unexpected response type"))
+fn unexpected_response() -> RequestError {
+    RequestError::Unreachable(AnyError::error("unexpected response type"))
 }
 
 impl MemberLink {
@@ -237,56 +237,59 @@ impl MemberLink {
         Route { expects, ..self.network.route(self.target.id, identities.own()) }
     }
 
-    async fn ask(&self, ask: Ask, body: &[u8], deadline: Duration) -> Result<Answer, AskError> {
-        self.send(wire::encode(&Request { route: self.route(), ask }, body), deadline).await
+    async fn request(&self, kind: RequestKind, body: &[u8], deadline: Duration) -> Result<ResponseKind, RequestError> {
+        self.send(wire::encode(&Request { route: self.route(), kind }, body), deadline).await
     }
 
-    async fn send(&self, request: Bytes, deadline: Duration) -> Result<Answer, AskError> {
+    async fn send(&self, request: Bytes, deadline: Duration) -> Result<ResponseKind, RequestError> {
         let call = self.network.transport.call(self.target.clone(), request, deadline);
-        let answer = call.await.map_err(|error| match error {
-            CallError::Unreachable(_) => AskError::Unreachable(AnyError::new(&error)),
-            CallError::NoAnswer(_) => AskError::NoAnswer(AnyError::new(&error)),
+        let bytes = call.await.map_err(|error| match error {
+            CallError::Unreachable(_) => RequestError::Unreachable(AnyError::new(&error)),
+            CallError::NoResponse(_) => RequestError::NoResponse(AnyError::new(&error)),
         })?;
         // An invalid response would recur on a retry, so the member counts as unreachable, and openraft backs off.
-        let (response, _): (Response, Bytes) = wire::decode(&answer).map_err(|error| self.refuse(&error))?;
-        match response.answer {
-            Answer::Refused(refusal) => return Err(self.refuse(&refusal)),
-            Answer::OtherGeneration => {
+        let (response, _): (Response, Bytes) = wire::decode(&bytes).map_err(|error| self.record_failure(&error))?;
+        match response.kind {
+            ResponseKind::Refused(rejection) => return Err(self.record_failure(&rejection)),
+            ResponseKind::OtherGeneration => {
                 self.network.identities.compare_generation(response.generation);
-                return Err(self.refuse(&std::io::Error::other(OTHER_GENERATION)));
+                return Err(self.record_failure(&std::io::Error::other(OTHER_GENERATION)));
             }
             _ => {}
         }
         if response.from.0 != self.target.id {
             let (own, asked) = (response.from.0, self.target.id);
-            return Err(self.refuse(&Refusal::OtherNode { own, asked }));
+            return Err(self.record_failure(&Rejection::OtherNode { own, asked }));
         }
-        self.network.identities.believe(self.directory, response.from).map_err(|refusal| self.refuse(&refusal))?;
-        let mut heard = self.network.heard.lock();
-        let heard = heard.entry(self.target.id).or_default();
-        (heard.answered, heard.refused, heard.reads) = (Some(now()), None, Some(response.reads));
-        Ok(response.answer)
+        self.network
+            .identities
+            .verify_directory(self.directory, response.from)
+            .map_err(|rejection| self.record_failure(&rejection))?;
+        let mut contacts = self.network.contacts.lock();
+        let contact = contacts.entry(self.target.id).or_default();
+        (contact.responded_at, contact.last_error, contact.reads) = (Some(now()), None, Some(response.reads));
+        Ok(response.kind)
     }
 
-    fn refuse(&self, error: &(impl std::error::Error + 'static)) -> AskError {
+    fn record_failure(&self, error: &(impl std::error::Error + 'static)) -> RequestError {
         let (node, address, why) = (self.target.id, &self.target.address, error.to_string());
-        let mut heard = self.network.heard.lock();
-        let heard = heard.entry(node).or_default();
+        let mut contacts = self.network.contacts.lock();
+        let contact = contacts.entry(node).or_default();
         // The error recurs with every heartbeat, so it is logged only when it changes.
-        if heard.refused.as_ref() != Some(&why) {
+        if contact.last_error.as_ref() != Some(&why) {
             tracing::warn!(
                 node,
                 address,
                 error = why,
                 "a member of the metadata quorum rejected a request or sent an invalid response"
             );
-            heard.refused = Some(why);
+            contact.last_error = Some(why);
         }
-        AskError::Unreachable(AnyError::new(error))
+        RequestError::Unreachable(AnyError::new(error))
     }
 }
 
-impl RaftNetwork<TypeConfig> for Line {
+impl RaftNetwork<TypeConfig> for MemberClient {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
@@ -295,11 +298,11 @@ impl RaftNetwork<TypeConfig> for Line {
         let entries = rpc.entries.len() as u64;
         let (vote, prev) = (rpc.vote, rpc.prev_log_id);
         let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
-        let request = wire::encode(&Request { route: self.way.route(), ask: Ask::Append(rpc) }, &[]);
-        if request.len() > APPEND && entries > 1 {
+        let request = wire::encode(&Request { route: self.link.route(), kind: RequestKind::Append(rpc) }, &[]);
+        if request.len() > MAX_APPEND_BYTES && entries > 1 {
             return Err(PayloadTooLarge::new_entries_hint(entries / 2).into());
         }
-        if self.appends.is_empty() || request.len() <= HEAVY {
+        if self.appends.is_empty() || request.len() <= LARGE_APPEND_BYTES {
             self.append((vote, prev, last), request.clone());
         } else {
             self.heartbeat(vote, prev);
@@ -316,23 +319,23 @@ impl RaftNetwork<TypeConfig> for Line {
             if appended.last.is_none() && last.is_some() {
                 continue;
             }
-            match appended.answer {
+            match appended.result {
                 // Another copy of this request is in flight, and may still get a response.
-                Err(AskError::NoAnswer(_)) if !self.appends.is_empty() => {}
+                Err(RequestError::NoResponse(_)) if !self.appends.is_empty() => {}
                 Err(error) => return Err(error.into()),
-                Ok(Answer::Append(answer)) => {
+                Ok(ResponseKind::Append(response)) => {
                     // Cancels the other requests in flight, because their responses could be older than this one.
                     self.appends = JoinSet::new();
-                    self.way.renew_lease(&answer, appended.sent);
-                    return Ok(match answer {
+                    self.link.renew_lease(&response, appended.sent);
+                    return Ok(match response {
                         AppendEntriesResponse::Success if appended.last < last => {
                             AppendEntriesResponse::PartialSuccess(appended.last)
                         }
                         AppendEntriesResponse::PartialSuccess(upto) if upto >= last => AppendEntriesResponse::Success,
-                        answer => answer,
+                        response => response,
                     });
                 }
-                Ok(_) => return Err(misfit().into()),
+                Ok(_) => return Err(unexpected_response().into()),
             }
         }
     }
@@ -343,7 +346,7 @@ impl RaftNetwork<TypeConfig> for Line {
         _: RPCOption,
     ) -> Result<InstallSnapshotResponse<u64>, Rpc<RaftError<u64, openraft::error::InstallSnapshotError>>> {
         // openraft never calls this, because `full_snapshot` below sends the whole snapshot.
-        Err(misfit().into())
+        Err(unexpected_response().into())
     }
 
     async fn vote(
@@ -351,9 +354,9 @@ impl RaftNetwork<TypeConfig> for Line {
         rpc: VoteRequest<u64>,
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, Rpc<RaftError<u64>>> {
-        match self.way.ask(Ask::Vote(rpc), &[], option.hard_ttl()).await? {
-            Answer::Vote(answer) => Ok(answer),
-            _ => Err(misfit().into()),
+        match self.link.request(RequestKind::Vote(rpc), &[], option.hard_ttl()).await? {
+            ResponseKind::Vote(response) => Ok(response),
+            _ => Err(unexpected_response().into()),
         }
     }
 
@@ -367,21 +370,21 @@ impl RaftNetwork<TypeConfig> for Line {
         tokio::select! {
             biased;
             closed = cancel => Err(closed.into()),
-            sent = self.way.send_snapshot(vote, snapshot) => sent,
+            sent = self.link.send_snapshot(vote, snapshot) => sent,
         }
     }
 
     fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(self.way.network.backoff))
+        Backoff::new(std::iter::repeat(self.link.network.backoff))
     }
 }
 
-impl Line {
+impl MemberClient {
     fn append(&mut self, (vote, prev, last): (Vote<u64>, Option<LogId<u64>>, Option<LogId<u64>>), request: Bytes) {
-        let (way, sent) = (Arc::clone(&self.way), now());
+        let (link, sent) = (Arc::clone(&self.link), now());
         self.appends.spawn(async move {
-            let answer = way.send(request, way.network.append_timeout).await;
-            Appended { vote, prev, last, sent, answer }
+            let result = link.send(request, link.network.append_timeout).await;
+            AppendOutcome { vote, prev, last, sent, result }
         });
     }
 
@@ -389,11 +392,13 @@ impl Line {
     /// and the follower's election timeout.
     fn heartbeat(&mut self, vote: Vote<u64>, prev_log_id: Option<LogId<u64>>) {
         while self.heartbeats.try_join_next().is_some() {}
-        let (way, sent) = (Arc::clone(&self.way), now());
+        let (link, sent) = (Arc::clone(&self.link), now());
         let empty = AppendEntriesRequest { vote, prev_log_id, entries: Vec::new(), leader_commit: None };
         self.heartbeats.spawn(async move {
-            if let Ok(Answer::Append(response)) = way.ask(Ask::Append(empty), &[], way.network.append_timeout).await {
-                way.renew_lease(&response, sent);
+            if let Ok(ResponseKind::Append(response)) =
+                link.request(RequestKind::Append(empty), &[], link.network.append_timeout).await
+            {
+                link.renew_lease(&response, sent);
             }
         });
     }
@@ -403,9 +408,9 @@ impl MemberLink {
     /// Records that the member followed this leader at the time `sent`, unless its response reports a higher vote.
     fn renew_lease(&self, response: &AppendEntriesResponse<u64>, sent: Instant) {
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-            let mut heard = self.network.heard.lock();
-            let heard = heard.entry(self.target.id).or_default();
-            heard.followed = heard.followed.max(Some(sent));
+            let mut contacts = self.network.contacts.lock();
+            let contact = contacts.entry(self.target.id).or_default();
+            contact.acknowledged_at = contact.acknowledged_at.max(Some(sent));
         }
     }
 
@@ -418,18 +423,24 @@ impl MemberLink {
         let total = bytes.len() as u64;
         let mut offset = 0;
         loop {
-            let end = bytes.len().min(offset + PIECE);
-            let ask = Ask::Install { vote, meta: snapshot.meta.clone(), offset: offset as u64, total };
-            let have = match self.ask(ask, &bytes[offset..end], self.network.request_timeout).await? {
-                Answer::Install { vote: higher, .. } if higher > vote => return Ok(SnapshotResponse::new(higher)),
-                Answer::Install { have, .. } => have,
-                _ => return Err(misfit().into()),
+            let end = bytes.len().min(offset + CHUNK_BYTES);
+            let kind = RequestKind::Install { vote, meta: snapshot.meta.clone(), offset: offset as u64, total };
+            let have = match self.request(kind, &bytes[offset..end], self.network.request_timeout).await? {
+                ResponseKind::Install { vote: higher, .. } if higher > vote => {
+                    return Ok(SnapshotResponse::new(higher));
+                }
+                ResponseKind::Install { have, .. } => have,
+                _ => return Err(unexpected_response().into()),
             };
             match usize::try_from(have) {
                 Ok(have) if have == bytes.len() && end == bytes.len() => return Ok(SnapshotResponse::new(vote)),
                 Ok(have) if have == end => offset = end,
                 // The member has lost the earlier chunks, because it restarted or received a chunk from another leader.
-                _ => return Err(AskError::NoAnswer(AnyError::error("the snapshot chunks are inconsistent")).into()),
+                _ => {
+                    return Err(
+                        RequestError::NoResponse(AnyError::error("the snapshot chunks are inconsistent")).into()
+                    );
+                }
             }
         }
     }

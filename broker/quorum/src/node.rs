@@ -11,7 +11,7 @@ use openraft::{Config, LogId, Membership, Raft, ServerState};
 use thiserror::Error;
 use tokio::sync::watch;
 
-use crate::clock::{Clock, Pendulum};
+use crate::clock::{Clock, TickSwitch};
 use crate::compact;
 use crate::disk::Disk;
 use crate::election;
@@ -50,13 +50,13 @@ pub enum ProposeError {
     },
     /// The disk has no space for the command. Nothing was changed.
     #[error("no disk space for the metadata log, so nothing was changed: {why}. Free some space and retry")]
-    NoRoom {
+    NoDiskSpace {
         /// The file system's error message.
         why: String,
     },
     /// The disk became full after the command was accepted. It may still be committed when space is available.
     #[error("no disk space for the metadata log: {why}. The change may still be applied when space is available")]
-    WaitsForRoom {
+    WaitsForDiskSpace {
         /// The file system's error message.
         why: String,
     },
@@ -104,7 +104,7 @@ pub(crate) struct Inner<M: Machine> {
     /// Held during a membership change, so that only one runs at a time.
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
     /// Whether a task is starting early elections, because the leader has exited or resigned.
-    pub(crate) seeking: AtomicBool,
+    pub(crate) is_electing_early: AtomicBool,
     /// Whether this node has resigned as the leader, and is waiting for a successor.
     pub(crate) resigning: watch::Sender<bool>,
     pub(crate) silence: Arc<Silence>,
@@ -168,17 +168,17 @@ impl<M: Machine> Quorum<M> {
         let identities = Identities::load(&disk, &options)?;
         let store = Store::open(&disk)?;
         let io = |error| StartError::Io { path: PathBuf::from(disk.name()), error };
-        let machine = StateMachine::open(Arc::clone(&disk), machine, Arc::clone(store.room())).map_err(io)?;
-        let kept = machine.kept().borrow().upto;
+        let machine = StateMachine::open(Arc::clone(&disk), machine, Arc::clone(store.space())).map_err(io)?;
+        let kept = machine.snapshot_status().borrow().upto;
         check_log(&disk, &store, kept)?;
-        store.keep_what_is_in_no_snapshot(machine.kept());
+        store.purge_only_after_snapshot(machine.snapshot_status());
         let membership = store.last_membership().unwrap_or_else(|| machine.membership());
-        store.lead_no_more(options.id, &membership);
+        store.require_reelection(options.id, &membership);
         identity::check_voters(&options, identities.as_ref(), &membership)?;
         let identities = match identities {
             Some(identities) => identities,
             None if !store.is_fresh() => return Err(StartError::NoIdentity { path: PathBuf::from(disk.name()) }),
-            None => Identities::make(&disk, &options)?,
+            None => Identities::create(&disk, &options)?,
         };
         if store.last().or(kept).is_some() {
             identities.join(identities.generation()).map_err(io)?;
@@ -187,12 +187,12 @@ impl<M: Machine> Quorum<M> {
         let network = Network::new(&options, &identities, transport);
         let fatal = |error: &dyn std::fmt::Display| StartError::Raft { error: error.to_string() };
         let config = Config { enable_elect: membership.voter_ids().eq([options.id]), ..config };
-        let pendulum = Pendulum::new();
-        let clock = pendulum.clock();
+        let tick_switch = TickSwitch::new();
+        let clock = tick_switch.clock();
         let raft = Raft::new(options.id, Arc::new(config), network.clone(), store.clone(), machine.clone());
         let raft = clock.clone().drive(raft).await.map_err(|error| fatal(&error))?;
         let (own, metrics) = (identities.own(), raft.metrics());
-        network.tell_where_named(move || identity::named_at(&metrics.borrow().membership_config, own));
+        network.set_named_at(move || identity::named_at(&metrics.borrow().membership_config, own));
         if let Voters::Founding(voters) = &options.voters
             && voters.len() == 1
             && !raft.is_initialized().await.map_err(|error| fatal(&error))?
@@ -203,8 +203,8 @@ impl<M: Machine> Quorum<M> {
         let silence = Arc::new(Silence::new(options.election_timeout));
         let tasks = Tasks::new();
         let resigning = watch::Sender::new(false);
-        let judge = leadership::Judge::new(&options, network.clone(), Arc::clone(&silence), resigning.subscribe());
-        let watched = leadership::watch(&raft, judge, pendulum, &tasks);
+        let tracker = leadership::Tracker::new(&options, network.clone(), Arc::clone(&silence), resigning.subscribe());
+        let watched = leadership::watch(&raft, tracker, tick_switch, &tasks);
         let evidence = parking_lot::Mutex::new(options.evidence.clone());
         let inner = Inner {
             options,
@@ -219,18 +219,18 @@ impl<M: Machine> Quorum<M> {
             receiving: tokio::sync::Mutex::default(),
             download: Default::default(),
             changing: Arc::default(),
-            seeking: AtomicBool::new(false),
+            is_electing_early: AtomicBool::new(false),
             resigning,
             silence,
             evidence,
             clock,
         };
         let inner = Arc::new(inner);
-        leadership::tend(&inner);
-        leadership::leave_to_those_who_follow(&inner);
+        leadership::maintain_membership(&inner);
+        leadership::step_down_on_unreadable_commands(&inner);
         election::watch(&inner);
         formation::watch(&inner, membership);
-        compact::as_it_grows(&inner);
+        compact::watch(&inner);
         Ok(Quorum { inner })
     }
 
@@ -250,9 +250,9 @@ impl<M: Machine> Quorum<M> {
         if let Err(fatal) = &self.inner.raft.metrics().borrow().running_state {
             return Err(ProposeError::Fatal(fatal.to_string()));
         }
-        let mut missing = self.inner.store.room().missing();
-        if let Some(why) = missing.borrow_and_update().clone() {
-            return Err(ProposeError::NoRoom { why });
+        let mut shortage = self.inner.store.space().shortage();
+        if let Some(why) = shortage.borrow_and_update().clone() {
+            return Err(ProposeError::NoDiskSpace { why });
         }
         if !leadership.ready {
             return Err(ProposeError::NotLeader { leader: leadership.leader });
@@ -262,15 +262,15 @@ impl<M: Machine> Quorum<M> {
         if self.inner.is_alone()
             && let Err(error) = self.inner.store.reserve(bytes).await
         {
-            return Err(ProposeError::NoRoom { why: error.to_string() });
+            return Err(ProposeError::NoDiskSpace { why: error.to_string() });
         }
         let within = self.inner.options.request_timeout;
         let written = tokio::time::timeout(within, self.inner.raft.client_write(command));
         let written = tokio::select! {
             biased;
             written = written => written,
-            Ok(why) = missing.wait_for(Option::is_some) => {
-                return Err(ProposeError::WaitsForRoom { why: why.clone().unwrap_or_default() });
+            Ok(why) = shortage.wait_for(Option::is_some) => {
+                return Err(ProposeError::WaitsForDiskSpace { why: why.clone().unwrap_or_default() });
             }
         };
         match written {
@@ -318,8 +318,8 @@ impl<M: Machine> Quorum<M> {
     }
 
     /// Runs a closure on the application's state machine. No command is applied meanwhile.
-    pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        self.inner.machine.read(look)
+    pub fn read<T>(&self, inspect: impl FnOnce(&M) -> T) -> T {
+        self.inner.machine.read(inspect)
     }
 
     /// Watches the last entry that this node has applied. The value changes only after [`Quorum::read`] can see that
@@ -338,7 +338,7 @@ impl<M: Machine> Quorum<M> {
     /// connection to the leader has closed, and the leader's port refuses a new one.
     pub fn leader_connection_lost(&self, leader: u64) {
         self.inner.silence.end_backoff();
-        leadership::seek_another(&self.inner, leader);
+        leadership::elect_early(&self.inner, leader);
     }
 
     /// Steps down as the leader if there is another voter, and returns whether it did. The node still votes, and
@@ -358,12 +358,12 @@ impl<M: Machine> Quorum<M> {
             // After a panic, openraft's task closes the metrics channel without storing an error.
             Ok(()) => is_gone.then(|| "it panicked".to_owned()),
         };
-        why.filter(|_| !self.inner.store.room().is_closed())
+        why.filter(|_| !self.inner.store.space().is_closed())
     }
 
     /// Leaves the quorum, and completes the pending writes. Writes that are waiting for disk space fail.
     pub async fn shutdown(&self) {
-        self.inner.store.room().close();
+        self.inner.store.space().close();
         if let Err(error) = self.inner.raft.shutdown().await {
             tracing::warn!(%error, "the metadata quorum did not shut down cleanly");
         }

@@ -11,7 +11,9 @@ use tokio::sync::watch;
 
 use crate::leadership::Leadership;
 use crate::machine::{At, Machine};
-use crate::wire::{self, Answer, Ask, Generation, News, Piece, Pull, Refusal, Request, Response, Route, WireError};
+use crate::wire::{
+    self, Generation, News, Pull, Rejection, Request, RequestKind, Response, ResponseKind, Route, SnapshotId, WireError,
+};
 
 /// Why an observer could not use a voter's response.
 #[derive(Debug, Error)]
@@ -21,7 +23,7 @@ pub enum ObserveError {
     Wire(#[from] WireError),
     /// The voter rejected the request.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Rejected(#[from] Rejection),
     /// The response does not continue from the observer's position. Nothing was applied.
     #[error("the voter responded with {got}, but this node has applied {applied}")]
     Gap {
@@ -43,7 +45,7 @@ struct State<M> {
     machine: M,
     at: At,
     /// The snapshot that is being downloaded, and the bytes received so far.
-    partial: Option<(Piece, Vec<u8>)>,
+    partial: Option<(SnapshotId, Vec<u8>)>,
     voters: BTreeMap<u64, String>,
     /// The generation of the quorum that the state comes from.
     generation: Generation,
@@ -90,20 +92,20 @@ impl<M: Machine> Observer<M> {
         let pull = Pull { after: state.at, max_bytes, wait_ms, partial, known };
         let (cluster, generation) = (self.cluster_id.to_string(), state.generation);
         let route = Route { cluster, from: None, to: None, named: None, expects: None, generation };
-        wire::encode(&Request { route, ask: Ask::Pull(pull) }, &[])
+        wire::encode(&Request { route, kind: RequestKind::Pull(pull) }, &[])
     }
 
     /// Applies a voter's response, and returns whether the observer's position has advanced. After an error, the caller
     /// should send the next request to another voter.
-    pub fn take(&self, answer: &Bytes) -> Result<bool, ObserveError> {
-        let (response, body) = wire::decode::<Response>(answer)?;
-        let pulled = match response.answer {
-            Answer::Pulled(pulled) => pulled,
-            Answer::Refused(refusal) => return Err(refusal.into()),
-            Answer::OtherGeneration => {
+    pub fn apply_response(&self, bytes: &Bytes) -> Result<bool, ObserveError> {
+        let (response, body) = wire::decode::<Response>(bytes)?;
+        let pulled = match response.kind {
+            ResponseKind::Pulled(pulled) => pulled,
+            ResponseKind::Refused(rejection) => return Err(rejection.into()),
+            ResponseKind::OtherGeneration => {
                 let mut state = self.state.lock();
                 state.is_superseded |= response.generation > state.generation;
-                return Err(Refusal::Diverged { index: state.at.index, term: state.at.term }.into());
+                return Err(Rejection::Diverged { index: state.at.index, term: state.at.term }.into());
             }
             _ => return Err(WireError::Malformed("unexpected response type".to_owned()).into()),
         };
@@ -114,8 +116,8 @@ impl<M: Machine> Observer<M> {
             state.generation = response.generation;
         }
         match pulled.news {
-            News::Commands { commands, upto } => state.follow(commands, upto)?,
-            News::Snapshot { of, offset } => state.piece(of, offset, &body)?,
+            News::Commands { commands, upto } => state.apply_commands(commands, upto)?,
+            News::Snapshot { of, offset } => state.add_chunk(of, offset, &body)?,
         }
         state.voters = pulled.voters;
         let at = state.at;
@@ -137,8 +139,8 @@ impl<M: Machine> Observer<M> {
     }
 
     /// Runs a closure on the application's state machine. No command is applied meanwhile.
-    pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        look(&self.state.lock().machine)
+    pub fn read<T>(&self, inspect: impl FnOnce(&M) -> T) -> T {
+        inspect(&self.state.lock().machine)
     }
 
     /// Whether a [`Recovery`](crate::Recovery) has replaced the quorum that this observer's state comes from. The
@@ -164,7 +166,7 @@ impl<M: Machine> Observer<M> {
 }
 
 impl<M: Machine> State<M> {
-    fn follow(&mut self, commands: Vec<(At, crate::store::Command)>, upto: At) -> Result<(), ObserveError> {
+    fn apply_commands(&mut self, commands: Vec<(At, crate::store::Command)>, upto: At) -> Result<(), ObserveError> {
         let applied = self.at;
         let in_order = commands.windows(2).all(|pair| pair[0].0 < pair[1].0);
         let first = commands.first().map_or(upto, |(at, _)| *at);
@@ -180,7 +182,7 @@ impl<M: Machine> State<M> {
         Ok(())
     }
 
-    fn piece(&mut self, of: Piece, offset: u64, body: &[u8]) -> Result<(), ObserveError> {
+    fn add_chunk(&mut self, of: SnapshotId, offset: u64, body: &[u8]) -> Result<(), ObserveError> {
         let gap = ObserveError::Gap { got: of.at.index, applied: self.at.index };
         if of.at <= self.at {
             return Err(gap);

@@ -1,7 +1,8 @@
-//! Offline recovery from the loss of a majority: one member's log becomes that of a new quorum, in which it is the only voter.
+//! Offline recovery from the loss of a majority: one member's log becomes that of a new quorum, in which it is the only
+//! voter.
 //!
-//! Nothing is removed from the log. Entries that are not known to be committed are kept too, because the lost majority may have
-//! committed them.
+//! Nothing is removed from the log. Entries that are not known to be committed are kept too, because the lost majority
+//! may have committed them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -114,7 +115,7 @@ impl Recovery {
                 EntryPayload::Membership(members) => membership = members,
             }
         }
-        if !machine.follows() {
+        if !machine.has_read_all() {
             return Err(invalid("a later release wrote this metadata: recover with that release".to_owned()));
         }
         let empty = || invalid("the metadata log is empty: recover from another controller".to_owned());
@@ -131,8 +132,8 @@ impl Recovery {
         &self.survivor
     }
 
-    /// Appends `commands`, and makes this node the only voter of a new generation. `now_ms`, the wall clock, distinguishes
-    /// generations that were recovered from the same files. An interrupted recovery can be repeated.
+    /// Appends `commands`, and makes this node the only voter of a new generation. `now_ms`, the wall clock,
+    /// distinguishes generations that were recovered from the same files. An interrupted recovery can be repeated.
     ///
     /// # Errors
     /// A file cannot be written, or a node has written to the journal since [`Recovery::open`].
@@ -162,7 +163,7 @@ impl Recovery {
         // The generation comes first, so that the new entries never reach a former voter.
         identity::start_generation(&self.disk, now_ms).map_err(io)?;
         // Turns a full disk into an error. A running node would wait for space instead.
-        store.room().close();
+        store.space().close();
         store.record_blocking(records).map_err(io)
     }
 }

@@ -14,7 +14,7 @@ use crate::leadership;
 use crate::machine::{At, Machine};
 use crate::node::Inner;
 use crate::store::{Peer, TypeConfig};
-use crate::wire::{self, Answer, Ask, Hello, News, Pull, Pulled, Refusal, Request, Response, Route};
+use crate::wire::{self, Hello, News, Pull, Pulled, Rejection, Request, RequestKind, Response, ResponseKind, Route};
 
 /// The size limit of a snapshot that this node accepts from the leader, in bytes.
 const SNAPSHOT_MAX: u64 = 1 << 30;
@@ -31,65 +31,67 @@ pub(crate) struct Receiving {
 }
 
 pub(crate) async fn handle<M: Machine>(inner: &Arc<Inner<M>>, request: Bytes) -> Bytes {
-    let (answer, body) = match answer(inner, &request).await {
-        Ok(answered) => answered,
-        Err(refusal) => {
-            tracing::debug!(error = %refusal, "rejected a metadata quorum request");
-            (Answer::Refused(refusal), Bytes::new())
+    let (kind, body) = match respond(inner, &request).await {
+        Ok(handled) => handled,
+        Err(rejection) => {
+            tracing::debug!(error = %rejection, "rejected a metadata quorum request");
+            (ResponseKind::Refused(rejection), Bytes::new())
         }
     };
     let (from, generation) = (inner.identities.own(), inner.identities.generation());
-    wire::encode(&Response { from, reads: inner.options.reads, generation, answer }, &body)
+    wire::encode(&Response { from, reads: inner.options.reads, generation, kind }, &body)
 }
 
-async fn answer<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(Answer, Bytes), Refusal> {
+async fn respond<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(ResponseKind, Bytes), Rejection> {
     let (request, body): (Request, Bytes) =
-        wire::decode(request).map_err(|error| Refusal::NotUnderstood(error.to_string()))?;
+        wire::decode(request).map_err(|error| Rejection::NotUnderstood(error.to_string()))?;
     formation::note_evidence(inner, &request);
     check_receiver(inner, &request.route)?;
     if is_of_other_generation(inner, &request) {
-        return Ok((Answer::OtherGeneration, Bytes::new()));
+        return Ok((ResponseKind::OtherGeneration, Bytes::new()));
     }
-    check_sender(inner, &request.route, &request.ask)?;
-    check_admission(inner, &request.route, &request.ask)?;
+    check_sender(inner, &request.route, &request.kind)?;
+    check_admission(inner, &request.route, &request.kind)?;
     // A node with a full disk can still serve observers, which only read committed entries. But if another node is the
     // leader, this node falls behind, so the observer should use another voter.
     let is_led = inner.leadership.borrow().leader.is_some_and(|leader| leader != inner.options.id);
-    let is_told = matches!(request.ask, Ask::Pull(_)) && !is_led;
+    let is_served = matches!(request.kind, RequestKind::Pull(_)) && !is_led;
     // With a full disk, requests are rejected here. Otherwise they would queue in memory after the blocked write.
-    if let Some(why) = inner.store.room().missing().borrow().clone().filter(|_| !is_told) {
-        return Err(Refusal::NoRoom(why));
+    if let Some(why) = inner.store.space().shortage().borrow().clone().filter(|_| !is_served) {
+        return Err(Rejection::NoRoom(why));
     }
-    let ended = |error: &dyn std::fmt::Display| Refusal::Ended(error.to_string());
-    let answer = match request.ask {
-        Ask::Append(rpc) => {
+    let ended = |error: &dyn std::fmt::Display| Rejection::Ended(error.to_string());
+    let kind = match request.kind {
+        RequestKind::Append(rpc) => {
             check_entries(&rpc)?;
             // The heartbeat is recorded before openraft handles it. Otherwise the new leader would still count as
             // silent when openraft reports it.
             if rpc.vote >= inner.raft.metrics().borrow().vote {
                 inner.silence.end(rpc.vote);
             }
-            Answer::Append(inner.raft.append_entries(rpc).await.map_err(|error| ended(&error))?)
+            ResponseKind::Append(inner.raft.append_entries(rpc).await.map_err(|error| ended(&error))?)
         }
-        Ask::Vote(rpc) => {
-            let answer = inner.raft.vote(rpc).await.map_err(|error| ended(&error))?;
-            if answer.vote_granted {
+        RequestKind::Vote(rpc) => {
+            let response = inner.raft.vote(rpc).await.map_err(|error| ended(&error))?;
+            if response.vote_granted {
                 inner.silence.wait(inner.options.election_timeout / 3);
             }
-            Answer::Vote(answer)
+            ResponseKind::Vote(response)
         }
-        Ask::Install { vote, meta, offset, total } => install(inner, vote, meta, (offset, total), &body).await?,
-        Ask::Hello => Answer::Hello(hello(inner, &request.route)),
-        Ask::Resign => {
+        RequestKind::Install { vote, meta, offset, total } => {
+            install(inner, vote, meta, (offset, total), &body).await?
+        }
+        RequestKind::Hello => ResponseKind::Hello(hello(inner, &request.route)),
+        RequestKind::Resign => {
             let leader = inner.raft.metrics().borrow().current_leader;
             if let Some(leader) = leader.filter(|leader| request.route.from.is_some_and(|(id, _)| id == *leader)) {
-                leadership::seek_another(inner, leader);
+                leadership::elect_early(inner, leader);
             }
-            Answer::Hello(hello(inner, &request.route))
+            ResponseKind::Hello(hello(inner, &request.route))
         }
-        Ask::Pull(pull) => return pulled(inner, pull).await,
+        RequestKind::Pull(pull) => return handle_pull(inner, pull).await,
     };
-    Ok((answer, Bytes::new()))
+    Ok((kind, Bytes::new()))
 }
 
 fn hello<M: Machine>(inner: &Inner<M>, route: &Route) -> Hello {
@@ -110,75 +112,75 @@ fn hello<M: Machine>(inner: &Inner<M>, route: &Route) -> Hello {
 }
 
 fn is_of_other_generation<M: Machine>(inner: &Inner<M>, request: &Request) -> bool {
-    let sender_has_metadata = match &request.ask {
-        Ask::Hello => false,
-        Ask::Pull(pull) => pull.after != At::default(),
-        Ask::Append(_) | Ask::Vote(_) | Ask::Install { .. } | Ask::Resign => true,
+    let sender_has_metadata = match &request.kind {
+        RequestKind::Hello => false,
+        RequestKind::Pull(pull) => pull.after != At::default(),
+        RequestKind::Append(_) | RequestKind::Vote(_) | RequestKind::Install { .. } | RequestKind::Resign => true,
     };
     sender_has_metadata && inner.identities.has_joined() && request.route.generation != inner.identities.generation()
 }
 
-/// Checks that this node may vote or store entries for the sender. With an empty log it may have lost a vote or committed
-/// entries, and only the other members can know.
-fn check_admission<M: Machine>(inner: &Inner<M>, route: &Route, ask: &Ask) -> Result<(), Refusal> {
-    if matches!(ask, Ask::Hello | Ask::Pull(_)) {
+/// Checks that this node may vote or store entries for the sender. With an empty log it may have lost a vote or
+/// committed entries, and only the other members can know.
+fn check_admission<M: Machine>(inner: &Inner<M>, route: &Route, kind: &RequestKind) -> Result<(), Rejection> {
+    if matches!(kind, RequestKind::Hello | RequestKind::Pull(_)) {
         return Ok(());
     }
     let identities = &inner.identities;
     let (id, own) = identities.own();
     if let Some(reason) = identities.halted().borrow().clone() {
-        return Err(Refusal::Ended(reason));
+        return Err(Rejection::Ended(reason));
     }
     if let Some(known) = route.expects.filter(|known| *known != own) {
-        return Err(Refusal::OtherDirectory { id, known, other: own });
+        return Err(Rejection::OtherDirectory { id, known, other: own });
     }
-    match ask {
+    match kind {
         _ if identities.seeds() && !identities.has_joined() => {
-            Err(Refusal::Ended("it has imported metadata, which another quorum would discard".to_owned()))
+            Err(Rejection::Ended("it has imported metadata, which another quorum would discard".to_owned()))
         }
-        Ask::Vote(_) if route.expects.is_none() && inner.store.last().is_none() => {
-            Err(Refusal::Ended("its log is empty, and the candidate does not know its directory".to_owned()))
+        RequestKind::Vote(_) if route.expects.is_none() && inner.store.last().is_none() => {
+            Err(Rejection::Ended("its log is empty, and the candidate does not know its directory".to_owned()))
         }
-        Ask::Append(_) | Ask::Install { .. } if !identities.has_joined() => {
-            identities.join(route.generation).map_err(|error| Refusal::Ended(error.to_string()))
+        RequestKind::Append(_) | RequestKind::Install { .. } if !identities.has_joined() => {
+            identities.join(route.generation).map_err(|error| Rejection::Ended(error.to_string()))
         }
         _ => Ok(()),
     }
 }
 
-fn check_receiver<M: Machine>(inner: &Inner<M>, route: &Route) -> Result<(), Refusal> {
+fn check_receiver<M: Machine>(inner: &Inner<M>, route: &Route) -> Result<(), Rejection> {
     let own = inner.options.id;
     if route.cluster != inner.options.cluster_id {
-        return Err(Refusal::OtherCluster { own: inner.options.cluster_id.clone(), other: route.cluster.clone() });
+        return Err(Rejection::OtherCluster { own: inner.options.cluster_id.clone(), other: route.cluster.clone() });
     }
-    route.to.filter(|asked| *asked != own).map_or(Ok(()), |asked| Err(Refusal::OtherNode { own, asked }))
+    route.to.filter(|asked| *asked != own).map_or(Ok(()), |asked| Err(Rejection::OtherNode { own, asked }))
 }
 
-fn check_sender<M: Machine>(inner: &Inner<M>, route: &Route, ask: &Ask) -> Result<(), Refusal> {
-    let from = match (route.from, ask) {
-        (_, Ask::Hello) | (None, Ask::Pull(_)) => return Ok(()),
+fn check_sender<M: Machine>(inner: &Inner<M>, route: &Route, kind: &RequestKind) -> Result<(), Rejection> {
+    let from = match (route.from, kind) {
+        (_, RequestKind::Hello) | (None, RequestKind::Pull(_)) => return Ok(()),
         (None, _) => {
-            return Err(Refusal::NotUnderstood("an observer sent a request that only members may send".to_owned()));
+            return Err(Rejection::NotUnderstood("an observer sent a request that only members may send".to_owned()));
         }
         (Some(from), _) => from,
     };
     let known = Arc::clone(&inner.raft.metrics().borrow().membership_config);
     // A sender that is not a member here may have been added by an entry that this node does not have yet.
     let Some(peer) = known.membership().get_node(&from.0) else { return Ok(()) };
-    let believed = inner.identities.believe(peer.directory, from);
+    let checked = inner.identities.verify_directory(peer.directory, from);
     // If the sender's membership is newer than this node's, the sender may have rejoined with a new directory, so the
     // mismatch is accepted. Otherwise a lagging node would reject the leader that sends it the newer membership.
     let is_older = route.named > known.log_id().as_ref().map(At::of);
-    if is_older { Ok(()) } else { believed }
+    if is_older { Ok(()) } else { checked }
 }
 
 /// Checks that the entries have consecutive indexes, which openraft assumes without a check.
-fn check_entries(rpc: &AppendEntriesRequest<TypeConfig>) -> Result<(), Refusal> {
+fn check_entries(rpc: &AppendEntriesRequest<TypeConfig>) -> Result<(), Rejection> {
     let first = rpc.prev_log_id.map_or(0, |id| id.index + 1);
     let wrong = rpc.entries.iter().zip(first..).find(|(entry, index)| entry.log_id.index != *index);
     match wrong {
         Some((entry, index)) => {
-            Err(Refusal::NotUnderstood(format!("found entry {} where {index} was expected", entry.log_id.index)))
+            Err(Rejection::NotUnderstood(format!("found entry {} where {index} was expected", entry.log_id.index)))
         }
         None => Ok(()),
     }
@@ -190,9 +192,9 @@ async fn install<M: Machine>(
     meta: SnapshotMeta<u64, Peer>,
     (offset, total): (u64, u64),
     body: &[u8],
-) -> Result<Answer, Refusal> {
+) -> Result<ResponseKind, Rejection> {
     if total > SNAPSHOT_MAX {
-        return Err(Refusal::NotUnderstood(format!("a snapshot of {total} bytes is larger than {SNAPSHOT_MAX}")));
+        return Err(Rejection::NotUnderstood(format!("a snapshot of {total} bytes is larger than {SNAPSHOT_MAX}")));
     }
     let mut receiving = inner.receiving.lock().await;
     let mut now = match receiving.take() {
@@ -202,31 +204,31 @@ async fn install<M: Machine>(
     let have = now.bytes.len() as u64;
     if offset != have || offset + body.len() as u64 > total {
         // The chunk does not continue the received bytes, so the leader must restart the transfer.
-        return Ok(Answer::Install { vote, have: 0 });
+        return Ok(ResponseKind::Install { vote, have: 0 });
     }
     now.bytes.extend_from_slice(body);
     let have = now.bytes.len() as u64;
     if have < total {
         *receiving = Some(now);
-        return Ok(Answer::Install { vote, have });
+        return Ok(ResponseKind::Install { vote, have });
     }
     drop(receiving);
     let snapshot = Snapshot { meta: now.meta, snapshot: Box::new(Cursor::new(now.bytes)) };
     let installed = inner.raft.install_full_snapshot(vote, snapshot).await;
-    let installed = installed.map_err(|error| Refusal::Ended(error.to_string()))?;
+    let installed = installed.map_err(|error| Rejection::Ended(error.to_string()))?;
     inner.silence.end(vote);
-    Ok(Answer::Install { vote: installed.vote, have })
+    Ok(ResponseKind::Install { vote: installed.vote, have })
 }
 
 /// Responds to an observer when an entry is applied, the leader changes, or the request's wait time has passed.
-async fn pulled<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(Answer, Bytes), Refusal> {
+async fn handle_pull<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(ResponseKind, Bytes), Rejection> {
     // An observer keeps using a voter that responds, and a voter with an empty log may never get the metadata.
     if inner.store.last().is_none() {
-        return Err(Refusal::Ended("its log is empty".to_owned()));
+        return Err(Rejection::Ended("its log is empty".to_owned()));
     }
     let mut applied = inner.machine.applied();
     let mut leadership = inner.leadership.clone();
-    let anything = async {
+    let news_arrived = async {
         let more = applied.wait_for(|at| at.index > pull.after.index);
         let other = leadership.wait_for(|now| (now.leader, now.term) != pull.known);
         tokio::select! {
@@ -237,17 +239,17 @@ async fn pulled<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(Answer
     };
     let wait = Duration::from_millis(pull.wait_ms).min(WAIT_MAX);
     // A timeout is no error: the response has the current state in either case.
-    let _ = tokio::time::timeout(wait, anything).await;
+    let _ = tokio::time::timeout(wait, news_arrived).await;
     let upto = *inner.machine.applied().borrow();
     let (news, body) = news(inner, &pull, upto).await?;
     let now = *inner.leadership.borrow();
     let membership = inner.effective();
     let voter = |id| membership.get_node(&id).map(|peer| (id, inner.network.address(id, peer)));
     let voters = membership.voter_ids().filter_map(voter).collect();
-    Ok((Answer::Pulled(Pulled { leader: now.leader, term: now.term, voters, news }), body))
+    Ok((ResponseKind::Pulled(Pulled { leader: now.leader, term: now.term, voters, news }), body))
 }
 
-async fn news<M: Machine>(inner: &Inner<M>, pull: &Pull, upto: At) -> Result<(News, Bytes), Refusal> {
+async fn news<M: Machine>(inner: &Inner<M>, pull: &Pull, upto: At) -> Result<(News, Bytes), Rejection> {
     let after = pull.after;
     if upto.index <= after.index {
         // Nothing is new. This voter may even lag behind the one that the observer used before.
@@ -257,8 +259,8 @@ async fn news<M: Machine>(inner: &Inner<M>, pull: &Pull, upto: At) -> Result<(Ne
     if let Some((commands, upto)) = inner.store.commands(after, upto, max_bytes) {
         return Ok((News::Commands { commands, upto }, Bytes::new()));
     }
-    let diverged = Refusal::Diverged { index: after.index, term: after.term };
-    let loaded = inner.download.snapshot(&inner.machine).await.map_err(|error| Refusal::Ended(error.to_string()))?;
+    let diverged = Rejection::Diverged { index: after.index, term: after.term };
+    let loaded = inner.download.snapshot(&inner.machine).await.map_err(|error| Rejection::Ended(error.to_string()))?;
     let (of, data) = loaded.filter(|(of, _)| of.at.index > after.index).ok_or(diverged)?;
     let offset = pull.partial.filter(|(known, have)| *known == of && *have < of.total).map_or(0, |(_, have)| have);
     let begin = usize::try_from(offset).expect("less than the length of bytes in memory");

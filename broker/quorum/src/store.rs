@@ -22,10 +22,10 @@ use tokio::sync::{oneshot, watch};
 use crate::clock::Runtime;
 use crate::directory::DirectoryId;
 use crate::disk::Disk;
-use crate::disk_space::{Room, is_want_of_room};
+use crate::disk_space::{DiskSpace, is_out_of_space};
 use crate::frame::PAYLOAD_MAX;
 use crate::journal::{Journal, JournalError};
-use crate::machine::{At, Kept};
+use crate::machine::{At, SnapshotStatus};
 use crate::writer::Done;
 
 /// A change that the application proposes. The quorum treats the text as opaque.
@@ -139,7 +139,7 @@ struct Shared {
     journal: Journal,
     state: Mutex<State>,
     /// The status of the snapshot on the disk. It is unset if the log is used without a state machine.
-    kept: OnceLock<watch::Receiver<Kept>>,
+    kept: OnceLock<watch::Receiver<SnapshotStatus>>,
 }
 
 /// The log of one member of the quorum. Clones are handles to the same log.
@@ -168,13 +168,13 @@ impl Store {
     }
 
     /// Makes each later purge wait until a snapshot on the disk covers the purged entries.
-    pub(crate) fn keep_what_is_in_no_snapshot(&self, kept: watch::Receiver<Kept>) {
+    pub(crate) fn purge_only_after_snapshot(&self, kept: watch::Receiver<SnapshotStatus>) {
         let _ = self.shared.kept.set(kept);
     }
 
     /// The tracker of whether the journal's disk is full.
-    pub(crate) fn room(&self) -> &Arc<Room> {
-        self.shared.journal.room()
+    pub(crate) fn space(&self) -> &Arc<DiskSpace> {
+        self.shared.journal.space()
     }
 
     /// Reserves disk space for a command of this many bytes, and for the quorum's own small records.
@@ -219,7 +219,7 @@ impl Store {
 
     /// The index up to which the log can be purged after a snapshot of `upto`; `None` if nothing can. The latest
     /// entries up to `upto` are retained, within the limits `entries` and `bytes`.
-    pub(crate) fn dispensable(&self, upto: u64, entries: u64, bytes: u64) -> Option<u64> {
+    pub(crate) fn purgeable_upto(&self, upto: u64, entries: u64, bytes: u64) -> Option<u64> {
         let state = self.shared.state.lock();
         let mut kept = (0, 0);
         for (index, size) in state.sizes.range(..=upto).rev() {
@@ -242,7 +242,7 @@ impl Store {
 
     /// At startup, makes a former leader win a new election before it leads again, unless it is the only voter. Its
     /// followers may have entries that its own disk has lost, and would mistake new entries of the old term for those.
-    pub(crate) fn lead_no_more(&self, id: u64, members: &Membership<u64, Peer>) {
+    pub(crate) fn require_reelection(&self, id: u64, members: &Membership<u64, Peer>) {
         let mut state = self.shared.state.lock();
         if let Some(vote) = state.vote.as_mut().filter(|vote| vote.leader_id.node_id == id) {
             vote.committed &= members.voter_ids().eq([id]);
@@ -330,7 +330,7 @@ impl Store {
         };
         match wait(synced).await {
             // The old journal is still valid, and the next purge retries the rewrite.
-            Err(error) if is_want_of_room(&error) => {
+            Err(error) if is_out_of_space(&error) => {
                 self.shared.state.lock().written += before;
                 Ok(())
             }

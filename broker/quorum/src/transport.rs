@@ -24,7 +24,7 @@ pub enum CallError {
     Unreachable(String),
     /// The request may have been sent, and the receiver may have handled it.
     #[error("no response: {0}")]
-    NoAnswer(String),
+    NoResponse(String),
 }
 
 /// The future response to a request.

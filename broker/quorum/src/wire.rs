@@ -55,12 +55,13 @@ pub(crate) struct Route {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Request {
     pub(crate) route: Route,
-    pub(crate) ask: Ask,
+    #[serde(rename = "ask")]
+    pub(crate) kind: RequestKind,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Ask {
+pub(crate) enum RequestKind {
     Append(AppendEntriesRequest<TypeConfig>),
     Vote(VoteRequest<u64>),
     /// A chunk of a snapshot from the leader. The message's body holds the bytes.
@@ -85,7 +86,7 @@ pub(crate) struct Pull {
     pub(crate) max_bytes: u64,
     pub(crate) wait_ms: u64,
     /// The snapshot that the observer is downloading, and how many of its bytes it has.
-    pub(crate) partial: Option<(Piece, u64)>,
+    pub(crate) partial: Option<(SnapshotId, u64)>,
     /// The leader and the term that the observer knows. The voter responds at once if its own view differs.
     pub(crate) known: (Option<u64>, u64),
 }
@@ -99,12 +100,13 @@ pub(crate) struct Response {
     /// The responding node's generation of the quorum.
     #[serde(default)]
     pub(crate) generation: Generation,
-    pub(crate) answer: Answer,
+    #[serde(rename = "answer")]
+    pub(crate) kind: ResponseKind,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Answer {
+pub(crate) enum ResponseKind {
     Append(AppendEntriesResponse<u64>),
     Vote(VoteResponse<u64>),
     Install {
@@ -114,7 +116,7 @@ pub(crate) enum Answer {
     },
     Hello(Hello),
     Pulled(Pulled),
-    Refused(Refusal),
+    Refused(Rejection),
     /// The request is rejected, because the sender belongs to another generation of the quorum.
     OtherGeneration,
 }
@@ -164,13 +166,13 @@ pub(crate) enum News {
     /// entries hold none.
     Commands { commands: Vec<(At, Command)>, upto: At },
     /// A chunk of a snapshot. The message's body holds the bytes.
-    Snapshot { of: Piece, offset: u64 },
+    Snapshot { of: SnapshotId, offset: u64 },
 }
 
 /// Identifies a snapshot file. Two voters' snapshots of the same entry can differ in their bytes, so the position alone
 /// is not enough.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Piece {
+pub(crate) struct SnapshotId {
     pub(crate) at: At,
     pub(crate) total: u64,
     pub(crate) crc: u32,
@@ -179,7 +181,7 @@ pub(crate) struct Piece {
 /// Why a node rejects a request or a response of another node.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Refusal {
+pub enum Rejection {
     /// The sender belongs to another cluster.
     #[error("this is cluster {own}, not {other}: check the controller addresses and the data directories")]
     OtherCluster {
@@ -203,7 +205,7 @@ pub enum Refusal {
          or remove this voter from the quorum and add it again"
     )]
     OtherDirectory {
-        /// The node id in question.
+        /// The node id whose directory does not match.
         id: u64,
         /// The directory id that is recorded for this node id.
         known: DirectoryId,

@@ -4,7 +4,8 @@
 //! retried until space is available. It was not acknowledged, so its partial bytes are truncated before each retry. Any
 //! other failure is permanent: nothing is written after it.
 //!
-//! Disk space for the next appends is reserved in advance, so a node keeps applying metadata when another program fills its disk.
+//! Disk space for the next appends is reserved in advance, so a node keeps applying metadata when another program fills
+//! its disk.
 
 use std::collections::VecDeque;
 use std::io;
@@ -14,14 +15,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::disk::{Append, Disk};
-use crate::disk_space::{AGAIN, Room, is_want_of_room};
+use crate::disk_space::{DiskSpace, RETRY_PAUSE, is_out_of_space};
 use crate::frame;
 
 /// The callback of a job. It is called when the job's data is on the disk, or the job has failed.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Disk space is reserved in steps of at least this many bytes.
-const AHEAD: u64 = 1 << 20;
+const RESERVE_BYTES: u64 = 1 << 20;
 
 pub(crate) enum Job {
     /// Records that need no sync of their own. They are written with the next append.
@@ -63,7 +64,7 @@ impl Writer {
         while let Some(first) = self.jobs.blocking_recv() {
             self.take(first);
             while !self.state.work() {
-                std::thread::park_timeout(AGAIN);
+                std::thread::park_timeout(RETRY_PAUSE);
             }
         }
         self.state.end();
@@ -76,7 +77,7 @@ impl Writer {
             pause().await;
             self.take(first);
             while !self.state.work() {
-                tokio::time::sleep(AGAIN).await;
+                tokio::time::sleep(RETRY_PAUSE).await;
             }
         }
         self.state.end();
@@ -106,7 +107,7 @@ pub(crate) struct State {
     steps: VecDeque<Step>,
     /// Records that need no sync of their own. They are written before the records of the next append.
     notes: Vec<Vec<u8>>,
-    room: Arc<Room>,
+    space: Arc<DiskSpace>,
     failed: Option<(io::ErrorKind, String)>,
 }
 
@@ -116,10 +117,10 @@ impl State {
         disk: &Arc<dyn Disk>,
         name: &'static str,
         (length, sync): (u64, u64),
-        room: &Arc<Room>,
+        space: &Arc<DiskSpace>,
     ) -> io::Result<State> {
         let file = Some(disk.append(name, length)?);
-        let (disk, room, steps, notes) = (Arc::clone(disk), Arc::clone(room), VecDeque::new(), Vec::new());
+        let (disk, space, steps, notes) = (Arc::clone(disk), Arc::clone(space), VecDeque::new(), Vec::new());
         Ok(State {
             disk,
             name,
@@ -130,7 +131,7 @@ impl State {
             sync,
             steps,
             notes,
-            room,
+            space,
             failed: None,
         })
     }
@@ -167,9 +168,9 @@ impl State {
                 Step::Append { payloads, done } => {
                     let result = self.unless_failed(|state| state.append(&payloads));
                     match &result {
-                        Ok(()) => self.room.tell(None),
-                        Err(error) if self.failed.is_none() && !self.room.is_closed() => {
-                            self.room.tell(Some(error));
+                        Ok(()) => self.space.report(None),
+                        Err(error) if self.failed.is_none() && !self.space.is_closed() => {
+                            self.space.report(Some(error));
                             self.steps.push_front(Step::Append { payloads, done });
                             return false;
                         }
@@ -184,7 +185,7 @@ impl State {
             if self.failed.is_none() {
                 // If the disk is full, appends use the rest of the reserved space, and the next step retries the
                 // reservation.
-                let _ = self.reserve(AHEAD / 2);
+                let _ = self.reserve(RESERVE_BYTES / 2);
             }
             self.left.store(self.reserved.saturating_sub(self.length), Ordering::Relaxed);
         }
@@ -231,7 +232,7 @@ impl State {
     fn reserve(&mut self, bytes: u64) -> io::Result<()> {
         if self.reserved < self.length + bytes {
             let mut file = self.open()?;
-            let ahead = bytes.max(AHEAD);
+            let ahead = bytes.max(RESERVE_BYTES);
             let reserved = file.reserve(self.length, ahead);
             self.file = Some(file);
             reserved?;
@@ -248,7 +249,7 @@ impl State {
         }
         let result = work(self);
         if let Err(error) = &result
-            && !is_want_of_room(error)
+            && !is_out_of_space(error)
         {
             self.fail(error);
         }

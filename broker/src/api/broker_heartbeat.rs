@@ -3,7 +3,7 @@
 //! Version notes: 1 adds the log directories that failed. Which partitions are on them, Kafka's controller knows by
 //! itself; here they are in one of [our own fields](fields).
 
-use jackdaw_broker_core::controller::registration::Beat;
+use jackdaw_broker_core::controller::registration::Heartbeat;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use jackdaw_security::acl::Operation;
@@ -17,7 +17,7 @@ impl Handler for BrokerHeartbeatRequest {
         if let Err(denied) = ctx.check_cluster(Operation::ClusterAction) {
             return Reply::Now(BrokerHeartbeatResponse::default().with_error_code(denied.error.code()));
         }
-        let said = Beat {
+        let request = Heartbeat {
             broker: self.broker_id.0,
             epoch: self.broker_epoch,
             applied: self.current_metadata_offset,
@@ -34,25 +34,25 @@ impl Handler for BrokerHeartbeatRequest {
         if let Some(address) = self.field(fields::CONTROLLER)
             && ctx.broker.cluster.is_active_controller()
         {
-            let controller = match said.epoch {
+            let controller = match request.epoch {
                 // A starting broker has no epoch, because it cannot register before it has the metadata.
                 ..0 => LocalController::AwaitsMetadata(address),
                 _ => LocalController::Running(address),
             };
-            members::update_learner(ctx.broker, said.broker, controller);
+            members::update_learner(ctx.broker, request.broker, controller);
         }
-        let failure = match members::heartbeat(ctx.broker, &said, connection) {
+        let failure = match members::heartbeat(ctx.broker, &request, connection) {
             Ok(Ok(reply)) => {
                 if let Some(end) = self.field(fields::METADATA_END) {
-                    members::follows(ctx.broker, said.broker, end);
+                    members::record_observer_end(ctx.broker, request.broker, end);
                 }
                 if let Some(times) = self.field(fields::WRITE_TIMES) {
-                    write_times::receive(ctx.broker, said.broker, times.parse().unwrap_or_default());
+                    write_times::receive(ctx.broker, request.broker, times.parse().unwrap_or_default());
                 }
                 let delays = self.field(fields::DELAYS).and_then(|it| it.parse().ok());
                 let leaving = self.field(fields::DEGRADED).unwrap_or_default();
-                let delays = health::controller::receive(ctx.broker, &said, delays, &leaving);
-                let version = reply.is_sure.then(|| ctx.broker.topics.quorum().version());
+                let delays = health::controller::receive(ctx.broker, &request, delays, &leaving);
+                let version = reply.grants_lease.then(|| ctx.broker.topics.quorum().version());
                 let answer = response.with_is_caught_up(reply.caught_up).with_is_fenced(reply.fenced);
                 let answer = answer
                     .with_field(fields::METADATA_VERSION, version)

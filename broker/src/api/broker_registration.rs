@@ -5,7 +5,7 @@
 
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
 use jackdaw_broker_core::controller::registration::successors::{resumptions, suspensions, transfers};
-use jackdaw_broker_core::controller::registration::{Application, Extras};
+use jackdaw_broker_core::controller::registration::{Extras, RegistrationRequest};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
@@ -22,12 +22,12 @@ impl Handler for BrokerRegistrationRequest {
         if let Err(denied) = ctx.check_cluster(Operation::ClusterAction) {
             return Reply::Now(BrokerRegistrationResponse::default().with_error_code(denied.error.code()));
         }
-        let wish = application(&self);
+        let request = registration_request(&self);
         let connection = (ctx.connection.id != 0).then_some(ctx.connection.id);
         let response = BrokerRegistrationResponse::default();
         let suspects = self.field(fields::SUSPECTS).unwrap_or_default();
         let result = ctx.broker.blocking(|| {
-            let granted = members::register(ctx.broker, &wish, &suspects, connection)?;
+            let granted = members::register(ctx.broker, &request, &suspects, connection)?;
             if let Ok(epoch) = &granted {
                 apply_crash_check(ctx.broker, &self, *epoch)?;
             }
@@ -35,15 +35,15 @@ impl Handler for BrokerRegistrationRequest {
         });
         let failure = match result {
             Ok(Ok(epoch)) => {
-                tracing::info!(broker = wish.broker, epoch, "broker registered");
-                tell_of_orphans(&ctx.broker.topics.image(), wish.broker);
-                let recorded = write_times::recorded(ctx.broker, wish.broker).as_ref().map(Json::of);
+                tracing::info!(broker = request.broker, epoch, "broker registered");
+                tell_of_orphans(&ctx.broker.topics.image(), request.broker);
+                let recorded = write_times::recorded(ctx.broker, request.broker).as_ref().map(Json::of);
                 return Reply::Now(
                     response.with_broker_epoch(epoch).with_field(fields::RECORDED_WRITE_TIMES, recorded),
                 );
             }
             Ok(Err(refused)) => {
-                tracing::warn!(broker = wish.broker, reason = %refused, "rejected a broker registration");
+                tracing::warn!(broker = request.broker, reason = %refused, "rejected a broker registration");
                 errors::registration(&refused)
             }
             Err(error) => errors::change(&error),
@@ -102,14 +102,14 @@ fn orphans(image: &Image, broker: i32) -> impl Iterator<Item = (&str, usize)> {
     image.topics().map(move |topic| (&*topic.name, of_topic(topic))).filter(|(_, partitions)| *partitions > 0)
 }
 
-fn application(request: &BrokerRegistrationRequest) -> Application {
+fn registration_request(request: &BrokerRegistrationRequest) -> RegistrationRequest {
     let endpoint = |listener: &jackdaw_protocol::messages::broker_registration_request::Listener| Endpoint {
         name: listener.name.to_string(),
         host: listener.host.to_string(),
         port: listener.port,
         security_protocol: listener.security_protocol,
     };
-    Application {
+    RegistrationRequest {
         broker: request.broker_id.0,
         cluster_id: request.cluster_id.to_string(),
         incarnation: request.incarnation_id,

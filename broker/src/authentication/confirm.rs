@@ -138,7 +138,9 @@ async fn metadata_of(peer: &Peer, users: &[(String, Mechanism)]) -> Metadata {
     let request = serde_json::to_vec(&names).expect("strings always serialize");
     let response = match peer.call_raw(QUORUM_KEY, QUORUM_WHO, request.into(), TIMEOUT).await {
         Ok(response) => response,
-        Err(PeerError::NoEntry { reason, .. }) if reason.contains(NO_METADATA) => return Metadata::Missing,
+        Err(PeerError::AuthenticationFailed { reason, .. }) if reason.contains(NO_METADATA) => {
+            return Metadata::Missing;
+        }
         Err(_) => return Metadata::Unknown,
     };
     if let Ok(Users { version, credentials }) = serde_json::from_slice(&response) {

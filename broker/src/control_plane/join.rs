@@ -30,16 +30,16 @@ use crate::topics::{MetadataQuorum, log_dirs};
 use transport::QuorumTransport;
 
 /// The timeout of a request to another controller.
-const ASK: Duration = Duration::from_millis(1000);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1000);
 /// The timeout of an identity request whose response a new node needs before it can start. The request opens a
 /// connection, which takes six round trips with TLS and SASL.
-const MEET: Duration = Duration::from_secs(3);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout of an identity request that is only a check, so that startup continues without a response.
-const LOOK: Duration = Duration::from_millis(300);
+const CHECK_TIMEOUT: Duration = Duration::from_millis(300);
 /// The pause between two rounds of requests to the controllers.
 const PAUSE: Duration = Duration::from_millis(100);
 /// A node that is still waiting logs the reason again after this many rounds.
-const ROUNDS_A_REPORT: u32 = 50;
+const ROUNDS_PER_LOG: u32 = 50;
 /// After a healthy restart, name servers may return the node's old address for this long.
 const OLD_ADDRESSES: Duration = Duration::from_secs(60);
 /// How long a voter may delay its response to an observer that has caught up.
@@ -48,7 +48,7 @@ const LONG_POLL: Duration = Duration::from_millis(500);
 const PULL_BYTES: u64 = 4 << 20;
 
 /// Requests the identity of the controller at `address`, on a new connection.
-async fn ask(tls: &Tls, address: &str, from: &Config, within: Duration) -> Result<Who, String> {
+async fn connect_and_identify(tls: &Tls, address: &str, from: &Config, within: Duration) -> Result<Who, String> {
     let (host, port) = host_and_port(address).ok_or_else(|| format!("{address} is not a valid host:port"))?;
     let config = PeerConfig {
         connect_timeout: within,
@@ -57,13 +57,13 @@ async fn ask(tls: &Tls, address: &str, from: &Config, within: Duration) -> Resul
         login: from.sasl.to_controllers.clone(),
         ..PeerConfig::new(format!("node-{}", from.node_id))
     };
-    who(&Peer::new(host, port, config), within).await
+    identify(&Peer::new(host, port, config), within).await
 }
 
-async fn who(peer: &Peer, within: Duration) -> Result<Who, String> {
-    let answer = peer.call_raw(QUORUM_KEY, QUORUM_WHO, Bytes::new(), within).await;
-    let answer = answer.map_err(|error| error.to_string())?;
-    serde_json::from_slice(&answer)
+async fn identify(peer: &Peer, within: Duration) -> Result<Who, String> {
+    let response = peer.call_raw(QUORUM_KEY, QUORUM_WHO, Bytes::new(), within).await;
+    let response = response.map_err(|error| error.to_string())?;
+    serde_json::from_slice(&response)
         .map_err(|error| format!("cannot parse the response from {}: {error}", peer.address()))
 }
 
@@ -81,7 +81,7 @@ pub(crate) fn is_alone(config: &Config) -> bool {
 
 /// The identity that this node reports during startup. `known` is the cluster id in its log directories, if they have
 /// one.
-pub(crate) fn introduce(config: &Config, known: Option<String>) -> Who {
+pub(crate) fn own_identity(config: &Config, known: Option<String>) -> Who {
     let (start, is_new) = (rand::random::<u64>().max(1), known.is_none());
     let cluster = config.cluster_id.clone().or(known);
     Who { node: config.node_id, cluster, is_new, start, listed: config.listed_voters(), ..Who::default() }
@@ -93,33 +93,33 @@ pub(crate) fn introduce(config: &Config, known: Option<String>) -> Who {
 ///
 /// # Errors
 /// A controller's response conflicts with this node's identity or configuration.
-pub(crate) async fn settle(config: &Config, tls: &Tls, own: &Who) -> Result<Option<String>, Misfit> {
+pub(crate) async fn determine_cluster_id(config: &Config, tls: &Tls, own: &Who) -> Result<Option<String>, Misfit> {
     check_own_address(config, tls, own).await?;
     match &own.cluster {
         // The responses are only checked for conflicts, so startup does not wait for a controller that is down or slow.
-        Some(cluster) => ask_others(config, tls, own, LOOK).await.map(|_| Some(cluster.clone())),
-        None => ask_for_cluster(config, tls, own).await,
+        Some(cluster) => identify_others(config, tls, own, CHECK_TIMEOUT).await.map(|_| Some(cluster.clone())),
+        None => discover_cluster_id(config, tls, own).await,
     }
 }
 
 /// Checks that no other process responds at the address that `controller.quorum.voters` lists for this node.
 async fn check_own_address(config: &Config, tls: &Tls, own: &Who) -> Result<(), Misfit> {
     let Some(listed) = config.controller_quorum_voters.iter().find(|voter| voter.id == own.node) else { return Ok(()) };
-    match ask(tls, &listed.address, config, LOOK).await {
-        Ok(there) => check_answer(config, own, (Some(own.node), &listed.address), &there),
+    match connect_and_identify(tls, &listed.address, config, CHECK_TIMEOUT).await {
+        Ok(other) => check_response(config, own, (Some(own.node), &listed.address), &other),
         Err(_) => Ok(()),
     }
 }
 
-fn check_answer(config: &Config, own: &Who, at: (Option<i32>, &str), there: &Who) -> Result<(), Misfit> {
-    match preflight::check(own, config.log_dirs.first().map(|dir| &**dir).unwrap_or("".as_ref()), at, there) {
+fn check_response(config: &Config, own: &Who, at: (Option<i32>, &str), other: &Who) -> Result<(), Misfit> {
+    match preflight::check(own, config.log_dirs.first().map(|dir| &**dir).unwrap_or("".as_ref()), at, other) {
         // After a restart, all nodes may have new addresses while DNS still returns the old ones. Startup continues,
         // because each later connection checks the identity of its peer.
-        Err(Misfit::OtherNode { named, address, there }) if !own.is_new && has_host_name(&address) => {
+        Err(Misfit::OtherNode { named, address, there: found }) if !own.is_new && has_host_name(&address) => {
             tracing::warn!(
                 voter = named,
                 address,
-                found = there,
+                found,
                 "another node responds at a voter's address: its DNS record is outdated, or controller.quorum.voters is wrong"
             );
             Ok(())
@@ -134,53 +134,53 @@ fn has_host_name(address: &str) -> bool {
 
 /// Requests and checks the identities of the other configured controllers. If one of them lists a voter with this
 /// node's id, that voter is checked too, to detect a duplicate id.
-async fn ask_others(
+async fn identify_others(
     config: &Config,
     tls: &Tls,
     own: &Who,
     within: Duration,
 ) -> Result<Vec<Result<Who, String>>, Misfit> {
     let others = others(config);
-    let answers = join_all(others.iter().map(|address| ask(tls, address, config, within))).await;
+    let responses = join_all(others.iter().map(|address| connect_and_identify(tls, address, config, within))).await;
     let named = |address: &String| config.controller_quorum_voters.iter().find(|voter| voter.address == *address);
-    for (address, there) in others.iter().zip(&answers) {
-        let Ok(there) = there else { continue };
-        check_answer(config, own, (named(address).map(|voter| voter.id), address), there)?;
-        if let Some(address) = there.voters.get(&own.node).filter(|_| own.listed.is_empty())
+    for (address, other) in others.iter().zip(&responses) {
+        let Ok(other) = other else { continue };
+        check_response(config, own, (named(address).map(|voter| voter.id), address), other)?;
+        if let Some(address) = other.voters.get(&own.node).filter(|_| own.listed.is_empty())
             && config.process_roles.controller
-            && let Ok(same) = ask(tls, address, config, LOOK).await
+            && let Ok(same) = connect_and_identify(tls, address, config, CHECK_TIMEOUT).await
             && same.node == own.node
         {
-            check_answer(config, own, (None, address), &same)?;
+            check_response(config, own, (None, address), &same)?;
         }
     }
-    Ok(answers)
+    Ok(responses)
 }
 
 /// Polls the other controllers until one reports the cluster id. Returns `None` if this node must create the cluster.
-async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option<String>, Misfit> {
+async fn discover_cluster_id(config: &Config, tls: &Tls, own: &Who) -> Result<Option<String>, Misfit> {
     let lowest = own.listed.first();
     for round in 0u32.. {
-        let answers = ask_others(config, tls, own, MEET).await?;
-        let settled = answers.iter().flatten().find_map(|who| who.cluster.clone());
+        let responses = identify_others(config, tls, own, DISCOVERY_TIMEOUT).await?;
+        let settled = responses.iter().flatten().find_map(|who| who.cluster.clone());
         if settled.is_some() {
             return Ok(settled);
         }
-        let silent: Vec<String> = answers.iter().filter_map(|answer| answer.clone().err()).collect();
+        let silent: Vec<String> = responses.iter().filter_map(|response| response.clone().err()).collect();
         if silent.is_empty() && lowest == Some(&config.node_id) {
             tracing::info!("bootstrapping a new cluster: no voter has metadata");
             return Ok(None);
         }
         if silent.is_empty() && config.process_roles.controller {
-            let there = others(config).into_iter().zip(answers.into_iter().flatten()).collect();
-            if let Err(misfit) = preflight::check_founder(own, config.controller_address(), there) {
+            let founders = others(config).into_iter().zip(responses.into_iter().flatten()).collect();
+            if let Err(misfit) = preflight::check_founder(own, config.controller_address(), founders) {
                 // The other founders need time to poll this node and detect the conflict too. Otherwise they would keep
                 // waiting for it.
-                tokio::time::sleep(ASK).await;
+                tokio::time::sleep(REQUEST_TIMEOUT).await;
                 return Err(misfit);
             }
         }
-        if round % ROUNDS_A_REPORT == ROUNDS_A_REPORT / 5 {
+        if round % ROUNDS_PER_LOG == ROUNDS_PER_LOG / 5 {
             let waits_for = match silent.is_empty() {
                 true => "the voter with the lowest id, which bootstraps the cluster".to_owned(),
                 false => silent.join("; "),
@@ -197,13 +197,13 @@ async fn ask_for_cluster(config: &Config, tls: &Tls, own: &Who) -> Result<Option
     Ok(None)
 }
 
-/// Starts this node as a voter or an observer of the quorum, with the quorum's files in `folder`. `earlier` is the
+/// Starts this node as a voter or an observer of the quorum, with the quorum's files in `directory`. `earlier` is the
 /// metadata log of an import or of an earlier release.
 pub(crate) fn join(
     config: &Config,
     tls: &Arc<Tls>,
     threads: Threads,
-    folder: &std::path::Path,
+    directory: &std::path::Path,
     log_dirs: &[Arc<LogDir>],
     cluster_id: &str,
     earlier: Option<&Store>,
@@ -216,7 +216,7 @@ pub(crate) fn join(
     if !config.process_roles.controller {
         return Ok(MetadataQuorum::observer(threads, cluster_id));
     }
-    let directory_id = log_dirs::fresh_id(log_dirs, folder);
+    let directory_id = log_dirs::fresh_id(log_dirs, directory);
     let transport = Arc::new(QuorumTransport::new(config, tls, cluster_id));
     // `imported` is not used here, because it is `None` if an interrupted startup has left an empty `quorum/`
     // directory. A quorum that already has an identity file ignores `seeds`.
@@ -224,14 +224,14 @@ pub(crate) fn join(
     let seeds = has_records && is_founder && !is_alone(config);
     let has_partitions = log_dirs.iter().flat_map(|dir| dir.logs()).any(|log| !is_metadata(&log));
     let evidence = has_partitions.then(|| format!("node {} has partitions in its log directories", config.node_id));
-    let options = Options { directory_id, seeds, evidence, ..quorum_options(config, folder, cluster_id) };
+    let options = Options { directory_id, seeds, evidence, ..quorum_options(config, directory, cluster_id) };
     let voter = MetadataQuorum::voter(threads, options, transport)?;
     voter.set_importing(has_records);
     Ok(voter)
 }
 
 /// The quorum's options for a controller with this configuration.
-fn quorum_options(config: &Config, folder: &std::path::Path, cluster_id: &str) -> Options {
+fn quorum_options(config: &Config, directory: &std::path::Path, cluster_id: &str) -> Options {
     let id = node_id(config.node_id);
     let named: BTreeMap<u64, String> =
         config.controller_quorum_voters.iter().map(|voter| (node_id(voter.id), voter.address.clone())).collect();
@@ -251,7 +251,7 @@ fn quorum_options(config: &Config, folder: &std::path::Path, cluster_id: &str) -
         address,
         election_timeout: election,
         heartbeat: election / 5,
-        ..Options::new(id, folder, cluster_id, voters)
+        ..Options::new(id, directory, cluster_id, voters)
     }
 }
 
@@ -269,8 +269,9 @@ pub(crate) async fn observe(broker: Arc<Broker>) {
         let Some(address) = servers.get(turn % servers.len().max(1)) else { return };
         loop {
             let request = observer.request(PULL_BYTES, LONG_POLL);
-            let answer = broker.topics.quorum().stats().count(request.len(), transport.pull(address, request)).await;
-            let taken = answer.and_then(|answer| observer.take(&answer).map_err(|error| error.to_string()));
+            let response = broker.topics.quorum().stats().count(request.len(), transport.pull(address, request)).await;
+            let taken =
+                response.and_then(|response| observer.apply_response(&response).map_err(|error| error.to_string()));
             if observer.is_superseded() {
                 let reason = "the metadata quorum was replaced by `jackdaw cluster recover`: restart this broker";
                 return broker.lifecycle.give_up(reason.to_owned());
@@ -301,7 +302,7 @@ pub(crate) async fn watch_leader(broker: Arc<Broker>) {
                 tracing::info!(leader, "the active controller is down: electing a new one");
                 quorum.leader_connection_lost(leader);
             };
-            tell_when_gone(&peer, gone).await;
+            on_exit(&peer, gone).await;
         };
         let changed = tokio::select! {
             changed = leadership.changed() => changed,
@@ -312,7 +313,7 @@ pub(crate) async fn watch_leader(broker: Arc<Broker>) {
             if let Some(reason) = quorum.halted() {
                 broker.lifecycle.give_up(reason);
             } else if let Some(why) = quorum.failure() {
-                without_vote(&broker, &why);
+                handle_log_failure(&broker, &why);
             }
             return;
         }
@@ -321,20 +322,20 @@ pub(crate) async fn watch_leader(broker: Arc<Broker>) {
 
 /// Calls `gone` each time a peer that has responded before refuses a connection. A peer that never responded may only
 /// have a wrong address here, and this node would then depose a healthy leader again and again.
-async fn tell_when_gone(peer: &Peer, gone: impl Fn()) {
-    let mut was_there = false;
+async fn on_exit(peer: &Peer, gone: impl Fn()) {
+    let mut has_responded = false;
     loop {
-        match peer.connect(ASK).await {
+        match peer.connect(REQUEST_TIMEOUT).await {
             Ok(()) => {
                 // The response also resets the peer's reconnect backoff, which would otherwise grow each time the idle
                 // connection is closed.
-                was_there |= who(peer, ASK).await.is_ok();
+                has_responded |= identify(peer, REQUEST_TIMEOUT).await.is_ok();
                 drop(peer.closed().await);
             }
-            Err(error) if error.is_refused() && was_there => {
-                was_there = false;
+            Err(error) if error.is_refused() && has_responded => {
+                has_responded = false;
                 gone();
-                tokio::time::sleep(ASK).await;
+                tokio::time::sleep(REQUEST_TIMEOUT).await;
             }
             Err(_) => tokio::time::sleep(PAUSE).await,
         }
@@ -343,7 +344,7 @@ async fn tell_when_gone(peer: &Peer, gone: impl Fn()) {
 
 /// Handles a failure of this node's metadata log. In a cluster, the node shuts down, because it would keep leading
 /// partitions with stale metadata. A standalone broker continues to serve its existing topics.
-fn without_vote(broker: &Broker, why: &str) {
+fn handle_log_failure(broker: &Broker, why: &str) {
     if broker.cluster.is_alone() {
         tracing::error!(
             why,
@@ -360,7 +361,7 @@ pub(crate) async fn controller_version(broker: &Broker) -> Option<u64> {
     let (host, port) = host_and_port(controller.address.as_deref()?)?;
     let node = ControllerNode { id: controller.id, host: host.to_owned(), port };
     // The connection is kept, so a retry can use it if this attempt times out while connecting.
-    let who = who(&broker.channel.controller_for(QUORUM_KEY, &node), ASK).await.ok()?;
+    let who = identify(&broker.channel.controller_for(QUORUM_KEY, &node), REQUEST_TIMEOUT).await.ok()?;
     who.active.then_some(who.version)
 }
 
@@ -382,7 +383,7 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
         if target.is_some_and(knows) {
             return;
         }
-        if round % ROUNDS_A_REPORT == ROUNDS_A_REPORT / 5 {
+        if round % ROUNDS_PER_LOG == ROUNDS_PER_LOG / 5 {
             match target {
                 None if broker.cluster.quorum().is_stranger() && !is_forming(broker) => tracing::info!(
                     "waiting to be added to the metadata quorum: run jackdaw cluster add-voter against a current voter"
@@ -393,12 +394,12 @@ pub(crate) async fn catch_up(broker: &Arc<Broker>) {
                 Some(version) => tracing::info!(version, "waiting to catch up with the metadata log"),
             }
         }
-        if round % ROUNDS_A_REPORT == ROUNDS_A_REPORT - 1 {
-            ask_to_learn(broker).await;
+        if round % ROUNDS_PER_LOG == ROUNDS_PER_LOG - 1 {
+            request_learner_role(broker).await;
         }
-        if round % (4 * ROUNDS_A_REPORT) == 2 * ROUNDS_A_REPORT {
+        if round % (4 * ROUNDS_PER_LOG) == 2 * ROUNDS_PER_LOG {
             // The diagnosis runs in its own task, so that an unresponsive controller does not delay the startup.
-            spawn::task(tell_why_unheard(broker.clone(), PAUSE / 4 * round));
+            spawn::task(log_wait_reasons(broker.clone(), PAUSE / 4 * round));
         }
         tokio::time::sleep(PAUSE / 4).await;
     }
@@ -411,10 +412,10 @@ fn is_forming(broker: &Broker) -> bool {
 }
 
 /// Polls the controllers, and logs why this node may not be receiving the metadata.
-async fn tell_why_unheard(broker: Arc<Broker>, waited: Duration) {
-    let own = Who { start: 0, ..introduce(&broker.config(), Some(broker.cluster_id().to_owned())) };
+async fn log_wait_reasons(broker: Arc<Broker>, waited: Duration) {
+    let own = Who { start: 0, ..own_identity(&broker.config(), Some(broker.cluster_id().to_owned())) };
     let servers = broker.cluster.bootstrap_servers();
-    let reasons = join_all(servers.iter().map(|address| why_unheard(&broker, &own, address))).await;
+    let reasons = join_all(servers.iter().map(|address| wait_reason(&broker, &own, address))).await;
     let reasons: Vec<String> = reasons.into_iter().flatten().collect();
     if reasons.is_empty() {
         return;
@@ -426,17 +427,17 @@ async fn tell_why_unheard(broker: Arc<Broker>, waited: Duration) {
     }
 }
 
-async fn why_unheard(broker: &Broker, own: &Who, address: &str) -> Option<String> {
+async fn wait_reason(broker: &Broker, own: &Who, address: &str) -> Option<String> {
     let (host, port) = host_and_port(address)?;
-    match who(&broker.channel.controller(host, port), ASK).await {
-        Ok(there) => preflight::why_unheard(own, broker.cluster.active_controller().is_some(), address, &there),
+    match identify(&broker.channel.controller(host, port), REQUEST_TIMEOUT).await {
+        Ok(other) => preflight::why_unheard(own, broker.cluster.active_controller().is_some(), address, &other),
         Err(why) => Some(why),
     }
 }
 
 /// Reports the address of this node's controller to the active controller, which then adds it as a learner. A node that
 /// was removed from the voters while it was down would otherwise get no metadata.
-async fn ask_to_learn(broker: &Arc<Broker>) {
+async fn request_learner_role(broker: &Arc<Broker>) {
     let address = broker.config().quorum_address().filter(|_| broker.cluster.roles().broker);
     let Some(address) = address.filter(|_| broker.topics.quorum().as_voter().is_some()) else { return };
     let request = BrokerHeartbeatRequest::default()
@@ -444,7 +445,7 @@ async fn ask_to_learn(broker: &Arc<Broker>) {
         .with_broker_epoch(-1)
         .with_field(fields::CONTROLLER, address);
     // The controller uses the address, but rejects the heartbeat itself, because this process has not registered yet.
-    if let Err(error) = call_controller(broker, &request, ASK).await {
+    if let Err(error) = call_controller(broker, &request, REQUEST_TIMEOUT).await {
         tracing::debug!(%error, "cannot notify a controller that this node is waiting for the metadata");
     }
 }

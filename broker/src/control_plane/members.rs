@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures_util::future::select_ok;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
-use jackdaw_broker_core::controller::liveness::{Dialed, Due};
+use jackdaw_broker_core::controller::liveness::{Due, ProbeResult};
 use jackdaw_broker_core::controller::registration::{
-    self, Application, Beat, BrokerEpochError, HeartbeatReply, Presence, RegistrationError, suspects,
+    self, BrokerEpochError, Heartbeat, HeartbeatReply, Presence, RegistrationError, RegistrationRequest, suspects,
 };
 use jackdaw_broker_core::controller::{election_defaults, features};
 use jackdaw_broker_core::health::reports::Reports;
@@ -36,21 +36,21 @@ use crate::topics::{ChangeError, Removal};
 /// The pause before a failed attempt to fence brokers is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How many connections one connect probe opens to a broker that accepts them and closes them at once.
-const KNOCKS: u32 = 5;
-const KNOCK_BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(16));
+const CONNECT_PROBE_ATTEMPTS: u32 = 5;
+const CONNECT_PROBE_BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(16));
 /// A connect probe succeeds if its connection stays open for this long.
-const MOMENT: Duration = Duration::from_millis(20);
+const CONNECT_PROBE_HOLD: Duration = Duration::from_millis(20);
 /// How long a request probe waits for the response, however busy the broker is.
-const ANSWER_WITHIN: Duration = SILENCE.saturating_sub(READ_WITHIN);
+const REQUEST_PROBE_TIMEOUT: Duration = SILENCE.saturating_sub(READ_WITHIN);
 /// A failed request probe that took longer is discarded: it shows that this process is starved, and nothing about the
 /// broker.
-const LATE_AFTER: Duration = Duration::from_millis(750);
+const REQUEST_PROBE_LATE_AFTER: Duration = Duration::from_millis(750);
 /// How many requests one request probe sends, each on its own connection, because the packet that opens a connection
 /// may be lost.
-const QUESTIONS: u32 = 3;
+const REQUEST_PROBE_ATTEMPTS: u32 = 3;
 /// A learner that has not responded to the quorum's leader for this long counts as unreachable. A healthy one responds
 /// to every heartbeat.
-const SILENT: Duration = Duration::from_secs(3);
+const LEARNER_SILENCE: Duration = Duration::from_secs(3);
 
 /// Registers a broker, and returns its broker epoch. `reported` are its replicas that may have lost records.
 /// `connection` is the connection of the request, or `None` for the broker in this process. That broker already has the
@@ -61,7 +61,7 @@ const SILENT: Duration = Duration::from_secs(3);
 /// the rejection of the request.
 pub(crate) fn register(
     broker: &Broker,
-    wish: &Application,
+    request: &RegistrationRequest,
     reported: &[(Uuid, i32)],
     connection: Option<u64>,
 ) -> Result<Result<i64, RegistrationError>, ChangeError> {
@@ -69,34 +69,35 @@ pub(crate) fn register(
     let is_own = connection.is_none();
     let now = broker.clock.monotonic();
     // If the broker is in this process, its previous process must have exited.
-    let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, wish.broker) };
+    let presence = if is_own { Presence::Gone } else { broker.members.liveness.lock().presence(now, request.broker) };
     let (mut enabling, mut removed) = (Vec::new(), 0);
     let mut decide =
-        |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, wish, defaults) {
+        |catalog: &Catalog| match registration::register(catalog.image(), cluster_id, presence, request, defaults) {
             Ok(mut granted) => {
                 // The removals come first, so that the broker is never unfenced while its suspect replicas are eligible
                 // to lead.
-                let mut records = suspects::removals(catalog.image(), wish, reported, defaults);
+                let mut records = suspects::removals(catalog.image(), request, reported, defaults);
                 removed += records.len();
                 if records.len() == suspects::REPORTED_AT_ONCE {
                     return (records, None);
                 }
-                granted.records.extend(registration::first_settings(catalog.image(), wish, defaults));
+                granted.records.extend(registration::first_settings(catalog.image(), request, defaults));
                 if is_own
                     && !granted.records.is_empty()
-                    && !write_times::may_be_rolled_back(catalog.image(), wish.broker, wish.previous_epoch)
+                    && !write_times::may_be_rolled_back(catalog.image(), request.broker, request.previous_epoch)
                 {
-                    let (broker, epoch) = (wish.broker, granted.epoch);
-                    let defaults = least(catalog.image(), defaults).with_min_isr(wish.extras.min_insync_replicas);
+                    let (broker, epoch) = (request.broker, granted.epoch);
+                    let defaults = least(catalog.image(), defaults).with_min_isr(request.extras.min_insync_replicas);
                     granted.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
                 }
                 let voters = broker.topics.quorum().voters_read();
-                enabling = features::enable_with_registration(catalog.image(), voters, wish.broker, wish.extras.reads);
+                enabling =
+                    features::enable_with_registration(catalog.image(), voters, request.broker, request.extras.reads);
                 granted.records.extend(enabling.iter().cloned());
                 records.append(&mut granted.records);
                 (records, Some(Ok(granted.epoch)))
             }
-            Err(refused) => (Vec::new(), Some(Err(refused))),
+            Err(rejection) => (Vec::new(), Some(Err(rejection))),
         };
     let granted = loop {
         // The broker in this process serves clients next, so it waits until its registration is published. It leads
@@ -110,18 +111,18 @@ pub(crate) fn register(
     super::features::log_enabled(&enabling);
     if removed > 0 {
         tracing::warn!(
-            broker = wish.broker,
+            broker = request.broker,
             partitions = removed,
             "removed a broker from the ISR and ELR of partitions whose records it may have lost"
         );
     }
     if let Ok(epoch) = &granted {
-        broker.members.liveness.lock().heard(broker.clock.monotonic(), wish.broker, *epoch, connection);
+        broker.members.liveness.lock().heartbeat_received(broker.clock.monotonic(), request.broker, *epoch, connection);
         if let Some(leaders_end) = log_end(broker).filter(|_| !is_own) {
-            // The log's current end is recorded, so that the first heartbeat, which unfences the broker, can already show
-            // that the broker has caught up with it.
+            // The log's current end is recorded, so that the first heartbeat, which unfences the broker, can already
+            // show that the broker has caught up with it.
             let registered = Observer::heard(None, -1, leaders_end, broker.clock.now_ms());
-            broker.members.observers.lock().entry(wish.broker).or_insert(registered);
+            broker.members.observers.lock().entry(request.broker).or_insert(registered);
         }
         broker.members.news.notify_one();
     }
@@ -155,16 +156,16 @@ pub(crate) fn change_eligibility(
 /// As for [`register`].
 pub(crate) fn heartbeat(
     broker: &Broker,
-    said: &Beat,
+    request: &Heartbeat,
     connection: Option<u64>,
 ) -> Result<Result<HeartbeatReply, BrokerEpochError>, ChangeError> {
     let (store, members) = (broker.topics.store(), &broker.members);
     let defaults = election_defaults(&broker.config());
     let decide = |offline: &mut Offline, catalog: &Catalog| {
         let mut full = members.full.lock();
-        let reply = registration::heartbeat(catalog.image(), offline, &full, said, defaults)?;
-        offline.heard(catalog.image(), said.broker, said.epoch, &said.offline);
-        full.said(broker.clock.monotonic(), said.broker, &said.full);
+        let reply = registration::heartbeat(catalog.image(), offline, &full, request, defaults)?;
+        offline.heard(catalog.image(), request.broker, request.epoch, &request.offline);
+        full.said(broker.clock.monotonic(), request.broker, &request.full);
         Ok::<_, BrokerEpochError>(reply)
     };
     let mut reply = {
@@ -180,7 +181,8 @@ pub(crate) fn heartbeat(
             store.change(|catalog| {
                 let mut reply = decide(&mut members.offline.lock(), catalog);
                 let records = reply.as_mut().map(|reply| std::mem::take(&mut reply.records)).unwrap_or_default();
-                let removals = records.iter().filter(|it| removes_from_isr(catalog.image(), it, said.broker)).count();
+                let removals =
+                    records.iter().filter(|it| removes_from_isr(catalog.image(), it, request.broker)).count();
                 (records, (reply, removals))
             })
         })?;
@@ -191,14 +193,14 @@ pub(crate) fn heartbeat(
         // command lock.
         let now = broker.clock.monotonic();
         let mut liveness = members.liveness.lock();
-        reply.is_sure = liveness.heard(now, said.broker, said.epoch, connection);
-        if liveness.missed(now, said.broker, &said.missed) {
+        reply.grants_lease = liveness.heartbeat_received(now, request.broker, request.epoch, connection);
+        if liveness.report_silent(now, request.broker, &request.missed) {
             broker.members.news.notify_one();
         }
         // A broker gets no lease while the record that fences it is in flight. Once the record is applied, the metadata
         // version in the response covers it. This check is last, because the session can expire while the heartbeat is
         // handled.
-        reply.is_sure &= !members.fencing.lock().contains(&(said.broker, said.epoch));
+        reply.grants_lease &= !members.fencing.lock().contains(&(request.broker, request.epoch));
     }
     Ok(reply)
 }
@@ -216,7 +218,7 @@ fn log_end(broker: &Broker) -> Option<i64> {
 
 /// Records the end offset of an observer's metadata log, from its heartbeat. An observer pulls the metadata, so it is
 /// removed as a learner if it was one.
-pub fn follows(broker: &Arc<Broker>, id: i32, end: i64) {
+pub fn record_observer_end(broker: &Arc<Broker>, id: i32, end: i64) {
     let Some(leaders_end) = log_end(broker) else { return };
     let mut observers = broker.members.observers.lock();
     let before = observers.get(&id).copied();
@@ -241,7 +243,7 @@ pub(crate) enum LocalController {
 /// learners. So such a broker becomes a learner if it is neither, as after its removal from the voters. A learner that
 /// waits for the metadata and does not respond is added again, because its address or its disk may have changed.
 pub(crate) fn update_learner(broker: &Arc<Broker>, id: i32, controller: LocalController) {
-    let (address, hears_nothing) = match controller {
+    let (address, awaits_metadata) = match controller {
         LocalController::Absent => (None, false),
         LocalController::Running(address) => (Some(address), false),
         LocalController::AwaitsMetadata(address) => (Some(address), true),
@@ -250,10 +252,15 @@ pub(crate) fn update_learner(broker: &Arc<Broker>, id: i32, controller: LocalCon
     let Ok(node) = u64::try_from(id) else { return };
     let known = quorum.status().members.remove(&node);
     let votes = known.as_ref().map(|known| known.member.voter);
-    let answers = |known: MemberStatus| known.refused.is_none() && known.since_contact.is_some_and(|ago| ago < SILENT);
-    let hears_nothing = hears_nothing && !known.is_some_and(answers);
+    let responds = |known: MemberStatus| {
+        known.last_error.is_none() && known.since_contact.is_some_and(|ago| ago < LEARNER_SILENCE)
+    };
+    let awaits_metadata = awaits_metadata && !known.is_some_and(responds);
     let is_broker = || address.is_none() || broker.topics.quorum().catalog().image().brokers.contains_key(&id);
-    if !is_due(votes, address.is_some(), hears_nothing) || !is_broker() || !broker.members.learners.lock().insert(id) {
+    if !needs_learner_change(votes, address.is_some(), awaits_metadata)
+        || !is_broker()
+        || !broker.members.learners.lock().insert(id)
+    {
         return;
     }
     let broker = broker.clone();
@@ -271,11 +278,11 @@ pub(crate) fn update_learner(broker: &Arc<Broker>, id: i32, controller: LocalCon
 
 /// Whether a node must be added or removed as a learner. `votes` is true for a voter, false for a learner, and `None`
 /// for a node that is not a member.
-fn is_due(votes: Option<bool>, is_there: bool, hears_nothing: bool) -> bool {
-    match (votes, is_there) {
-        (None, is_there) => is_there,
-        (Some(false), true) => hears_nothing,
-        (Some(votes), is_there) => !votes && !is_there,
+fn needs_learner_change(votes: Option<bool>, has_controller: bool, awaits_metadata: bool) -> bool {
+    match (votes, has_controller) {
+        (None, has_controller) => has_controller,
+        (Some(false), true) => awaits_metadata,
+        (Some(votes), has_controller) => !votes && !has_controller,
     }
 }
 
@@ -300,28 +307,28 @@ pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpoc
 /// Checks the liveness of the brokers while this node is the active controller. Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let mut leadership = broker.cluster.leadership();
-    let (mut term, mut led_before, mut is_startup) = (None, None, true);
+    let (mut term, mut previous_leader, mut is_startup) = (None, None, true);
     loop {
         let now = broker.clock.monotonic();
         let known = *leadership.borrow_and_update();
         let leader = known.leader.and_then(|leader| i32::try_from(leader).ok());
-        led_before = leader.filter(|leader| *leader != broker.node_id()).or(led_before);
+        previous_leader = leader.filter(|leader| *leader != broker.node_id()).or(previous_leader);
         let current = broker.cluster.is_active_controller().then_some(known.term);
         if current != term {
             term = current;
             begin_or_end(&broker, now, term.is_some());
-            broker.members.is_first_controller.store(led_before.is_none(), Ordering::Relaxed);
-            if let Some(before) = led_before.take_if(|_| term.is_some()) {
-                let unheard = Duration::from_millis(broker.config().controller_quorum_election_timeout_ms);
-                broker.members.liveness.lock().deposed(now, before, unheard);
+            broker.members.is_first_controller.store(previous_leader.is_none(), Ordering::Relaxed);
+            if let Some(before) = previous_leader.take_if(|_| term.is_some()) {
+                let silence = Duration::from_millis(broker.config().controller_quorum_election_timeout_ms);
+                broker.members.liveness.lock().deposed(now, before, silence);
             }
         }
         if std::mem::take(&mut is_startup) {
-            broker.members.liveness.lock().probe_until_heard(now);
+            broker.members.liveness.lock().probe_until_first_heartbeat(now);
         }
         // Without other brokers there is nothing to check, and the next registration wakes this task.
         let (due, wait) = match term {
-            Some(_) if has_other_brokers(&broker) => look(&broker, now),
+            Some(_) if has_other_brokers(&broker) => check_sessions(&broker, now),
             _ => (Due::default(), Duration::from_secs(3600)),
         };
         act(&broker, due);
@@ -366,17 +373,17 @@ fn unresponsive_timeout(config: &Config) -> Duration {
 }
 
 /// Checks the sessions. Returns the actions that are due, and the time until the next check.
-fn look(broker: &Broker, now: Duration) -> (Due, Duration) {
+fn check_sessions(broker: &Broker, now: Duration) -> (Due, Duration) {
     let own = (broker.node_id(), broker.lifecycle.epoch());
-    let held_up_since = broker.topics.store().oldest_command();
+    let oldest_command = broker.topics.store().oldest_command();
     let active = unfenced(broker);
     let mut liveness = broker.members.liveness.lock();
     if own.1 >= 0 {
-        liveness.heard(now, own.0, own.1, None);
+        liveness.heartbeat_received(now, own.0, own.1, None);
     }
-    liveness.look_after(now, active);
-    if let Some(since) = held_up_since {
-        liveness.held_up(now, since);
+    liveness.track(now, active);
+    if let Some(since) = oldest_command {
+        liveness.heartbeats_delayed(now, since);
     }
     let due = liveness.tick(now);
     // The brokers are marked under the liveness lock, so that their next heartbeat gets no lease.
@@ -401,11 +408,11 @@ fn act(broker: &Arc<Broker>, due: Due) {
             broker.members.fencing.lock().retain(|known| !gone.contains(known));
         });
     }
-    for (id, epoch) in due.dial {
-        spawn::task(dial(broker.clone(), id, epoch));
+    for (id, epoch) in due.connect_probes {
+        spawn::task(run_connect_probe(broker.clone(), id, epoch));
     }
-    for (id, epoch) in due.ask {
-        spawn::task(ask(broker.clone(), id, epoch));
+    for (id, epoch) in due.request_probes {
+        spawn::task(run_request_probe(broker.clone(), id, epoch));
     }
 }
 
@@ -472,72 +479,77 @@ pub(super) fn address(broker: &Broker, id: i32, epoch: i64) -> Option<(String, u
 }
 
 /// Runs a request probe of a suspected broker, and acts on the result.
-async fn ask(broker: Arc<Broker>, id: i32, epoch: i64) {
+async fn run_request_probe(broker: Arc<Broker>, id: i32, epoch: i64) {
     let began = broker.clock.monotonic();
-    let found = match address(&broker, id, epoch) {
-        None => Dialed::Unknown,
-        Some((host, port)) => question(&host, port, &broker.channel.peer_config()).await,
+    let result = match address(&broker, id, epoch) {
+        None => ProbeResult::Unknown,
+        Some((host, port)) => request_probe(&host, port, &broker.channel.peer_config()).await,
     };
-    tracing::debug!(broker = id, ?found, "sent a request probe to a suspected broker");
+    tracing::debug!(broker = id, ?result, "sent a request probe to a suspected broker");
     let now = broker.clock.monotonic();
-    if found == Dialed::Unknown && now.saturating_sub(began) > LATE_AFTER {
-        broker.members.liveness.lock().probe_was_late(id, epoch);
+    if result == ProbeResult::Unknown && now.saturating_sub(began) > REQUEST_PROBE_LATE_AFTER {
+        broker.members.liveness.lock().request_probe_was_late(id, epoch);
     } else {
-        let due = broker.members.liveness.lock().asked(now, id, epoch, found);
+        let due = broker.members.liveness.lock().request_probe_ended(now, id, epoch, result);
         act(&broker, due);
     }
     broker.members.news.notify_one();
 }
 
-/// Sends staggered ApiVersions requests. Any reaction counts as `Dialed::Taken`, even an error or a closed connection.
-async fn question(host: &str, port: u16, config: &PeerConfig) -> Dialed {
-    let question = async |nth: u32| {
-        tokio::time::sleep(ANSWER_WITHIN / QUESTIONS * nth).await;
+/// Sends staggered ApiVersions requests. Any reaction counts as `ProbeResult::Reached`, even an error or a closed
+/// connection.
+async fn request_probe(host: &str, port: u16, config: &PeerConfig) -> ProbeResult {
+    let attempt = async |nth: u32| {
+        tokio::time::sleep(REQUEST_PROBE_TIMEOUT / REQUEST_PROBE_ATTEMPTS * nth).await;
         let peer = Peer::new(host, port, config.clone());
-        match peer.call(&ApiVersionsRequest::default(), 0, limits::DIAL_DEADLINE).await {
-            Err(error) if error.is_refused() => Ok(Dialed::Refused),
+        match peer.call(&ApiVersionsRequest::default(), 0, limits::PROBE_DEADLINE).await {
+            Err(error) if error.is_refused() => Ok(ProbeResult::Refused),
             Err(error @ (PeerError::TimedOut { .. } | PeerError::Unreachable { .. })) => Err(error),
-            _ => Ok(Dialed::Taken),
+            _ => Ok(ProbeResult::Reached),
         }
     };
-    let answer = select_ok((0..QUESTIONS).map(|nth| Box::pin(question(nth))));
+    let response = select_ok((0..REQUEST_PROBE_ATTEMPTS).map(|nth| Box::pin(attempt(nth))));
     let late = async {
-        tokio::time::sleep(ANSWER_WITHIN).await;
+        tokio::time::sleep(REQUEST_PROBE_TIMEOUT).await;
         tokio::time::sleep(READ_WITHIN).await;
     };
     tokio::select! {
         biased;
-        Ok((found, _)) = answer => found,
-        () = late => Dialed::Unknown,
+        Ok((result, _)) = response => result,
+        () = late => ProbeResult::Unknown,
     }
 }
 
 /// Runs a connect probe of a broker that has no heartbeat connection, and acts on the result.
-async fn dial(broker: Arc<Broker>, id: i32, epoch: i64) {
-    let found = match address(&broker, id, epoch) {
-        None => Dialed::Unknown,
+async fn run_connect_probe(broker: Arc<Broker>, id: i32, epoch: i64) {
+    let result = match address(&broker, id, epoch) {
+        None => ProbeResult::Unknown,
         // The probe skips TLS, because the TCP connection alone shows whether a process is listening.
-        Some((host, port)) => knock(&host, port, &PeerConfig { tls: None, ..broker.channel.peer_config() }).await,
+        Some((host, port)) => {
+            connect_probe(&host, port, &PeerConfig { tls: None, ..broker.channel.peer_config() }).await
+        }
     };
-    let due = broker.members.liveness.lock().dialed(broker.clock.monotonic(), id, epoch, found);
+    let due = broker.members.liveness.lock().connect_probe_ended(broker.clock.monotonic(), id, epoch, result);
     act(&broker, due);
     broker.members.news.notify_one();
 }
 
 /// Connects until a connection stays open or is refused. One attempt is not enough, because an exiting process accepts
 /// a connection, and closes it a moment later.
-async fn knock(host: &str, port: u16, config: &PeerConfig) -> Dialed {
-    for attempt in 0..KNOCKS {
+async fn connect_probe(host: &str, port: u16, config: &PeerConfig) -> ProbeResult {
+    for attempt in 0..CONNECT_PROBE_ATTEMPTS {
         let peer = Peer::new(host, port, config.clone());
-        match peer.connect(limits::DIAL_DEADLINE).await {
-            Ok(()) if tokio::time::timeout(MOMENT, peer.closed()).await.is_err() => return Dialed::Taken,
+        match peer.connect(limits::PROBE_DEADLINE).await {
+            Ok(()) if tokio::time::timeout(CONNECT_PROBE_HOLD, peer.closed()).await.is_err() => {
+                return ProbeResult::Reached;
+            }
             // A running broker at its connection limit also closes new connections, so the retries back off.
-            Ok(()) => tokio::time::sleep(KNOCK_BACKOFF.pause(attempt, rand::random())).await,
-            Err(error) if error.is_refused() => return Dialed::Refused,
-            Err(_) => return Dialed::Unknown,
+            Ok(()) => tokio::time::sleep(CONNECT_PROBE_BACKOFF.pause(attempt, rand::random())).await,
+            Err(error) if error.is_refused() => return ProbeResult::Refused,
+            Err(_) => return ProbeResult::Unknown,
         }
     }
-    Dialed::Taken
+    ProbeResult::Reached
 }
 
 #[cfg(test)]

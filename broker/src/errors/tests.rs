@@ -10,8 +10,8 @@ use crate::topics::MetadataError;
 #[test]
 fn a_refusal_is_final_only_if_no_other_node_and_no_second_attempt_can_change_it() {
     let proposed = |error| ChangeError::Storage(MetadataError::Propose(error));
-    let full = || ProposeError::NoRoom { why: "the disk is full".to_owned() };
-    let waits = ProposeError::WaitsForRoom { why: "the disk is full".to_owned() };
+    let full = || ProposeError::NoDiskSpace { why: "the disk is full".to_owned() };
+    let waits = ProposeError::WaitsForDiskSpace { why: "the disk is full".to_owned() };
     let ended = ProposeError::Fatal("it was stopped".to_owned());
     for (error, code) in [
         (ChangeError::NotController { leader: None }, ResponseError::NotController),

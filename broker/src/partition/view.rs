@@ -8,7 +8,7 @@ use std::time::Duration;
 use arc_swap::{ArcSwap, Guard};
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::controller::liveness::SURE_FOR;
+use jackdaw_broker_core::controller::liveness::LEASE;
 use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::health::SILENCE;
 use jackdaw_broker_core::health::node::Settings;
@@ -219,7 +219,7 @@ impl View {
     /// Records that the controller confirmed this broker, in response to a request that was sent `at`. For a short lease from
     /// that time, the controller does not replace this broker as a leader for being unresponsive.
     pub(crate) fn heard(&self, at: Duration) {
-        let until = u64::try_from((at + self.session.min(SURE_FOR)).as_millis()).unwrap_or(u64::MAX);
+        let until = u64::try_from((at + self.session.min(LEASE)).as_millis()).unwrap_or(u64::MAX);
         self.heard_until.fetch_max(until, Ordering::AcqRel);
     }
 

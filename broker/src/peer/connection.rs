@@ -31,17 +31,17 @@ struct Outbound {
     key: i16,
     version: i16,
     body: Bytes,
-    answer: oneshot::Sender<Bytes>,
+    response: oneshot::Sender<Bytes>,
     /// The request's share of the limit on requests in flight. It is released with the response.
-    place: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
 }
 
 /// A request that was written, and is waiting for its response.
 struct Pending {
     correlation_id: i32,
     has_tags: bool,
-    answer: oneshot::Sender<Bytes>,
-    _place: OwnedSemaphorePermit,
+    response: oneshot::Sender<Bytes>,
+    _permit: OwnedSemaphorePermit,
 }
 
 /// Counts the reads and writes that have left a message incomplete. While the count rises, a late response is only
@@ -72,7 +72,7 @@ impl Progress {
 }
 
 /// The state that the reading and writing halves of a connection share.
-struct Flight {
+struct Shared {
     address: String,
     progress: Progress,
     pending: Mutex<VecDeque<Pending>>,
@@ -82,12 +82,12 @@ struct Flight {
 pub(crate) struct Link {
     requests: mpsc::UnboundedSender<Outbound>,
     /// Limits the sum of the queued requests and those in flight.
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     /// A call holds the read lock while it queues its request. An [`Exclusive`] holds the write lock.
     sending: RwLock<()>,
     ended: watch::Receiver<Option<PeerError>>,
     close: Arc<Notify>,
-    answered: watch::Receiver<bool>,
+    responded: watch::Receiver<bool>,
     address: String,
 }
 
@@ -100,7 +100,7 @@ pub(super) struct Exclusive<'a> {
 impl Exclusive<'_> {
     /// Like [`Link::call`], for the holder of the exclusive use.
     pub(super) async fn call(&self, key: i16, version: i16, body: Bytes) -> Result<Bytes, PeerError> {
-        self.link.send(key, version, body).await?.await.map_err(|_| self.link.why())
+        self.link.send(key, version, body).await?.await.map_err(|_| self.link.close_reason())
     }
 }
 
@@ -109,26 +109,27 @@ impl Link {
     pub(super) fn start(stream: Stream, address: String, config: &PeerConfig, progress: Progress) -> Link {
         let (requests, queue) = mpsc::unbounded_channel();
         let (end, ended) = watch::channel(None);
-        let (first_answer, answered) = watch::channel(false);
-        let places = Arc::new(Semaphore::new(config.max_in_flight.max(1)));
-        let (client_id, timeout, limit) = (config.client_id.clone(), config.request_timeout, config.max_answer_bytes);
-        let flight = Flight { address: address.clone(), progress, pending: Mutex::new(VecDeque::new()) };
+        let (first_response, responded) = watch::channel(false);
+        let permits = Arc::new(Semaphore::new(config.max_in_flight.max(1)));
+        let (client_id, timeout, limit) = (config.client_id.clone(), config.request_timeout, config.max_response_bytes);
+        let shared = Shared { address: address.clone(), progress, pending: Mutex::new(VecDeque::new()) };
         let close = Arc::new(Notify::new());
-        let link = Link { requests, places, sending: RwLock::new(()), ended, close: close.clone(), answered, address };
+        let link =
+            Link { requests, permits, sending: RwLock::new(()), ended, close: close.clone(), responded, address };
         tokio::spawn(async move {
             let (from, to) = stream.split();
             let why = tokio::select! {
-                // The reader is polled after the writer, so it sees each new request without a wakeup. A task that wakes
-                // itself would also wake another worker.
+                // The reader is polled after the writer, so it sees each new request without a wakeup. A task that
+                // wakes itself would also wake another worker.
                 biased;
-                () = close.notified() => flight.closed("this node closed it"),
-                why = write_requests(&flight, to, queue, &client_id) => why,
-                why = read_answers(&flight, from, Splitter::new(limit), timeout, &first_answer) => why,
+                () = close.notified() => shared.closed("this node closed it"),
+                why = write_requests(&shared, to, queue, &client_id) => why,
+                why = read_responses(&shared, from, Splitter::new(limit), timeout, &first_response) => why,
             };
             // The reason is published before the pending requests are dropped, because their callers read it as soon as
             // they wake up.
             end.send_replace(Some(why));
-            drop(flight);
+            drop(shared);
         });
         link
     }
@@ -138,7 +139,7 @@ impl Link {
         let sending = self.sending.read().await;
         let response = self.send(key, version, body).await?;
         drop(sending);
-        response.await.map_err(|_| self.why())
+        response.await.map_err(|_| self.close_reason())
     }
 
     /// Holds back later calls. Requests that are in flight still get their responses.
@@ -147,10 +148,10 @@ impl Link {
     }
 
     async fn send(&self, key: i16, version: i16, body: Bytes) -> Result<oneshot::Receiver<Bytes>, PeerError> {
-        let place = self.places.clone().acquire_owned().await.map_err(|_| self.why())?;
-        let (answer, answered) = oneshot::channel();
-        self.requests.send(Outbound { key, version, body, answer, place }).map_err(|_| self.why())?;
-        Ok(answered)
+        let permit = self.permits.clone().acquire_owned().await.map_err(|_| self.close_reason())?;
+        let (response, received) = oneshot::channel();
+        self.requests.send(Outbound { key, version, body, response, permit }).map_err(|_| self.close_reason())?;
+        Ok(received)
     }
 
     /// Like [`Link::call`], with encoding and guarded decoding.
@@ -170,12 +171,12 @@ impl Link {
     }
 
     /// Whether any response has arrived on this connection.
-    pub(crate) fn was_answered(&self) -> bool {
-        *self.answered.borrow()
+    pub(crate) fn has_responded(&self) -> bool {
+        *self.responded.borrow()
     }
 
     /// The error with which the connection closed.
-    pub(crate) fn why(&self) -> PeerError {
+    pub(crate) fn close_reason(&self) -> PeerError {
         let why = self.ended.borrow().clone();
         why.unwrap_or_else(|| PeerError::Closed {
             address: self.address.clone(),
@@ -196,7 +197,7 @@ impl Link {
     }
 }
 
-impl Flight {
+impl Shared {
     fn closed(&self, reason: impl ToString) -> PeerError {
         PeerError::Closed { address: self.address.clone(), reason: reason.to_string() }
     }
@@ -215,7 +216,7 @@ impl Flight {
     }
 
     /// Delivers a response to the oldest pending request, after checking its correlation id.
-    fn take_answer(&self, mut frame: Bytes) -> Result<(), PeerError> {
+    fn deliver_response(&self, mut frame: Bytes) -> Result<(), PeerError> {
         let pending = self.pending.lock().pop_front();
         let Some(pending) = pending else {
             return Err(self.malformed("received a response with no request in flight"));
@@ -232,7 +233,7 @@ impl Flight {
             frame.advance(tags.map_err(|_| self.malformed("the tagged fields of the response header are truncated"))?);
         }
         // The caller may have stopped waiting.
-        let _ = pending.answer.send(frame);
+        let _ = pending.response.send(frame);
         Ok(())
     }
 }
@@ -252,7 +253,7 @@ pub(super) fn decode<R: Request>(mut body: Bytes, version: i16) -> Result<R::Res
 }
 
 async fn write_requests(
-    flight: &Flight,
+    shared: &Shared,
     mut to: impl AsyncWrite + Unpin,
     mut queue: mpsc::UnboundedReceiver<Outbound>,
     client_id: &str,
@@ -261,17 +262,17 @@ async fn write_requests(
     while let Some(request) = queue.recv().await {
         // The caller has stopped waiting, so the request is dropped. If it were sent, it could take effect after its
         // timeout.
-        if request.answer.is_closed() {
+        if request.response.is_closed() {
             continue;
         }
         correlation_id = correlation_id.wrapping_add(1);
         let head = head(&request, correlation_id, client_id);
         let has_tags = messages::response_header_version(request.key, request.version) == Some(1);
-        flight.pending.lock().push_back(Pending {
+        shared.pending.lock().push_back(Pending {
             correlation_id,
             has_tags,
-            answer: request.answer,
-            _place: request.place,
+            response: request.response,
+            _permit: request.permit,
         });
         let mut bytes = head.chain(request.body);
         let sent = async {
@@ -280,16 +281,16 @@ async fn write_requests(
                     return Err(io::ErrorKind::WriteZero.into());
                 }
                 if bytes.has_remaining() {
-                    flight.progress.note();
+                    shared.progress.note();
                 }
             }
             to.flush().await
         };
         if let Err(error) = sent.await {
-            return flight.failed(&error);
+            return shared.failed(&error);
         }
     }
-    flight.closed("it is no longer needed")
+    shared.closed("it is no longer needed")
 }
 
 /// Encodes the length and the header of a request. Jackdaw's own APIs, whose keys Kafka does not know, use a header
@@ -310,19 +311,19 @@ fn head(request: &Outbound, correlation_id: i32, client_id: &str) -> Bytes {
     head.freeze()
 }
 
-async fn read_answers(
-    flight: &Flight,
+async fn read_responses(
+    shared: &Shared,
     mut from: impl AsyncRead + Unpin,
     splitter: Splitter,
     timeout: Duration,
-    first_answer: &watch::Sender<bool>,
+    first_response: &watch::Sender<bool>,
 ) -> PeerError {
     let mut input = BytesMut::new();
     let (mut frame_bytes, mut large) = (0, LargeBuffer::default());
     loop {
         large.reuse(&mut input, frame_bytes).into_iter().for_each(buffers::give);
         let (at_most, size) = (buffers::room_for_frame(&mut input, frame_bytes), frame_bytes);
-        let read = read_some(flight, &mut from, &mut input, at_most, timeout);
+        let read = read_some(shared, &mut from, &mut input, at_most, timeout);
         let read = if large.is_kept() { tokio::time::timeout(large_buffer::IDLE, read).await } else { Ok(read.await) };
         let Ok(read) = read else {
             large = LargeBuffer::default();
@@ -330,25 +331,25 @@ async fn read_answers(
         };
         match read {
             Err(why) => return why,
-            Ok(0) => return flight.closed("the peer closed it"),
+            Ok(0) => return shared.closed("the peer closed it"),
             Ok(_) => {}
         }
         frame_bytes = loop {
             match splitter.next(&mut input) {
                 Ok(Next::Frame(frame)) => {
-                    if let Err(why) = flight.take_answer(frame) {
+                    if let Err(why) = shared.deliver_response(frame) {
                         return why;
                     }
-                    first_answer.send_if_modified(|answered| !std::mem::replace(answered, true));
+                    first_response.send_if_modified(|responded| !std::mem::replace(responded, true));
                 }
                 Ok(Next::NeedMore { at_least }) => break if input.is_empty() { 0 } else { input.len() + at_least },
-                Err(error) => return flight.malformed(error),
+                Err(error) => return shared.malformed(error),
             }
         };
         if input.is_empty() {
             large.keep(std::mem::take(&mut input), size).into_iter().for_each(buffers::give);
         } else {
-            flight.progress.note();
+            shared.progress.note();
         }
     }
 }
@@ -356,7 +357,7 @@ async fn read_answers(
 /// Reads the next bytes. While a response is due, they must arrive within the request timeout, which detects a peer
 /// that has silently become unreachable.
 async fn read_some(
-    flight: &Flight,
+    shared: &Shared,
     from: &mut (impl AsyncRead + Unpin),
     input: &mut BytesMut,
     at_most: usize,
@@ -364,16 +365,16 @@ async fn read_some(
 ) -> Result<usize, PeerError> {
     let mut target = input.limit(at_most);
     let mut reading = std::pin::pin!(from.read_buf(&mut target));
-    let failed = |error: io::Error| flight.failed(&error);
+    let failed = |error: io::Error| shared.failed(&error);
     let until_response_is_due = std::future::poll_fn(|cx| {
-        let is_idle = flight.pending.lock().is_empty();
+        let is_idle = shared.pending.lock().is_empty();
         if is_idle { reading.as_mut().poll(cx).map(Some) } else { Poll::Ready(None) }
     });
     if let Some(read) = until_response_is_due.await {
         return read.map_err(failed);
     }
-    match flight.progress.unless_silent(timeout, reading).await {
+    match shared.progress.unless_silent(timeout, reading).await {
         Some(read) => read.map_err(failed),
-        None => Err(PeerError::TimedOut { address: flight.address.clone(), after: timeout }),
+        None => Err(PeerError::TimedOut { address: shared.address.clone(), after: timeout }),
     }
 }

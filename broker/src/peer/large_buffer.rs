@@ -1,5 +1,5 @@
-//! The memory of a connection's last large response, kept for the next one. The shared pool is too small for a replica's bulk
-//! fetches, and fresh pages cost more than the bytes that are read into them.
+//! The memory of a connection's last large response, kept for the next one. The shared pool is too small for a
+//! replica's bulk fetches, and fresh pages cost more than the bytes that are read into them.
 
 use std::time::Duration;
 

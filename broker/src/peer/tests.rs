@@ -34,7 +34,7 @@ async fn request(stream: &mut TcpStream) -> (i32, Vec<u8>) {
     (i32::from_be_bytes(*frame[4..].first_chunk().unwrap()), frame)
 }
 
-async fn answer(stream: &mut TcpStream, correlation_id: i32, body: &[u8]) {
+async fn respond(stream: &mut TcpStream, correlation_id: i32, body: &[u8]) {
     let mut frame = Vec::new();
     frame.extend_from_slice(&(body.len() as u32 + 4).to_be_bytes());
     frame.extend_from_slice(&correlation_id.to_be_bytes());
@@ -52,7 +52,7 @@ async fn typed_call_sends_header_and_body_and_decodes_the_response() {
         assert_eq!(frame[8..19], *b"\0\x08broker-7\0", "client id and no tags");
         let mut body = BytesMut::from(&b"\0"[..]);
         MetadataResponse::default().with_controller_id(3.into()).encode(&mut body, 12).unwrap();
-        answer(&mut stream, id, &body).await;
+        respond(&mut stream, id, &body).await;
     });
     let response = peer.call(&MetadataRequest::default(), 12, LONG).await.unwrap();
     assert_eq!(response.controller_id, 3);
@@ -62,12 +62,12 @@ async fn typed_call_sends_header_and_body_and_decodes_the_response() {
 #[tokio::test]
 async fn connection_has_a_tcp_user_timeout_and_keepalive() {
     let (_listener, peer) = listen().await;
-    let (Stream::Plain(stream), _) = peer.door.dial().await.unwrap() else { panic!("TLS is not configured") };
+    let (Stream::Plain(stream), _) = peer.connector.connect().await.unwrap() else { panic!("TLS is not configured") };
     let socket = SockRef::from(&stream);
-    assert_eq!(socket.tcp_user_timeout().unwrap(), Some(limits::PEER_UNHEARD));
+    assert_eq!(socket.tcp_user_timeout().unwrap(), Some(limits::PEER_UNACKNOWLEDGED_TIMEOUT));
     assert!(socket.keepalive().unwrap());
-    assert_eq!(socket.tcp_keepalive_time().unwrap(), limits::PEER_PROBE);
-    assert_eq!(socket.tcp_keepalive_interval().unwrap(), limits::PEER_PROBE);
+    assert_eq!(socket.tcp_keepalive_time().unwrap(), limits::PEER_KEEPALIVE);
+    assert_eq!(socket.tcp_keepalive_interval().unwrap(), limits::PEER_KEEPALIVE);
 }
 
 #[tokio::test]
@@ -79,10 +79,10 @@ async fn a_host_is_reached_at_its_second_address_where_the_first_is_silent() {
     let _first = TcpStream::connect(silent.local_addr().unwrap()).await.unwrap();
     let (listener, _) = listen().await;
     let addresses = [&silent, &listener].map(|listener| listener.local_addr().unwrap());
-    let stream = reach(&addresses[..], Duration::from_secs(1)).await.unwrap();
+    let stream = connect_to_any(&addresses[..], Duration::from_secs(1)).await.unwrap();
     assert_eq!(stream.peer_addr().unwrap(), addresses[1]);
-    let nobody = reach(&addresses[..1], Duration::from_millis(100)).await.unwrap_err();
-    assert_eq!(nobody.kind(), io::ErrorKind::TimedOut);
+    let error = connect_to_any(&addresses[..1], Duration::from_millis(100)).await.unwrap_err();
+    assert_eq!(error.kind(), io::ErrorKind::TimedOut);
 }
 
 #[tokio::test]
@@ -90,20 +90,20 @@ async fn calls_are_pipelined_and_each_gets_its_own_response() {
     let (listener, peer) = listen().await;
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let mut asked = Vec::new();
+        let mut received = Vec::new();
         // The server responds only after all requests have arrived, so the test hangs unless they are pipelined.
         for _ in 0..10 {
             let (id, frame) = request(&mut stream).await;
-            asked.push((id, frame[frame.len() - 1]));
+            received.push((id, frame[frame.len() - 1]));
         }
-        for (id, byte) in asked {
-            answer(&mut stream, id, &[byte]).await;
+        for (id, byte) in received {
+            respond(&mut stream, id, &[byte]).await;
         }
     });
     let calls = (0..10u8).map(|byte| peer.call_raw(0x7000, 0, Bytes::from(vec![byte]), LONG));
-    let answers = futures_util::future::join_all(calls).await;
-    let answers: Vec<_> = answers.into_iter().map(|answer| answer.unwrap()[0]).collect();
-    assert_eq!(answers, (0..10).collect::<Vec<_>>());
+    let responses = futures_util::future::join_all(calls).await;
+    let responses: Vec<_> = responses.into_iter().map(|response| response.unwrap()[0]).collect();
+    assert_eq!(responses, (0..10).collect::<Vec<_>>());
     server.await.unwrap();
 }
 
@@ -118,7 +118,7 @@ async fn refused_connection_is_reported_and_a_later_call_reconnects() {
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let (id, _) = request(&mut stream).await;
-        answer(&mut stream, id, b"here").await;
+        respond(&mut stream, id, b"here").await;
     });
     assert_eq!(&peer.call_raw(3, 0, Bytes::new(), LONG).await.unwrap()[..], b"here");
     server.await.unwrap();
@@ -136,23 +136,23 @@ async fn closed_connection_fails_pending_calls_and_notifies_watchers_at_once() {
         request(&mut stream).await;
         drop(stream);
     };
-    let (answer, ()) = tokio::join!(call, close);
-    assert!(matches!(answer, Err(PeerError::Closed { .. })), "{answer:?}");
+    let (response, ()) = tokio::join!(call, close);
+    assert!(matches!(response, Err(PeerError::Closed { .. })), "{response:?}");
     assert!(matches!(closed.await, PeerError::Closed { .. }));
     assert!(!peer.is_connected());
     // The next call opens a new connection.
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let (id, _) = request(&mut stream).await;
-        answer_and_wait(&mut stream, id).await;
+        respond_and_wait(&mut stream, id).await;
     });
     assert_eq!(&peer.call_raw(3, 0, Bytes::new(), LONG).await.unwrap()[..], b"again");
     drop(peer);
     server.await.unwrap();
 }
 
-async fn answer_and_wait(stream: &mut TcpStream, id: i32) {
-    answer(stream, id, b"again").await;
+async fn respond_and_wait(stream: &mut TcpStream, id: i32) {
+    respond(stream, id, b"again").await;
     assert_eq!(stream.read(&mut [0]).await.unwrap(), 0, "a peer that is dropped closes its connection");
 }
 
@@ -165,8 +165,8 @@ async fn call_times_out_at_its_deadline_and_later_calls_still_get_their_response
         let (mut stream, _) = listener.accept().await.unwrap();
         let (first, _) = request(&mut stream).await;
         let (second, _) = request(&mut stream).await;
-        answer(&mut stream, first, b"late").await;
-        answer(&mut stream, second, b"second").await;
+        respond(&mut stream, first, b"late").await;
+        respond(&mut stream, second, b"second").await;
     });
     assert_eq!(&peer.call_raw(3, 0, Bytes::new(), LONG).await.unwrap()[..], b"second");
     server.await.unwrap();
@@ -185,12 +185,12 @@ async fn connection_attempt_outlives_its_call_and_serves_the_next_one() {
         let (handshake, _) = request(&mut stream).await;
         when_given_up.await.unwrap();
         // A SaslHandshake response without an error, and with an empty list of mechanisms.
-        answer(&mut stream, handshake, &[0; 6]).await;
+        respond(&mut stream, handshake, &[0; 6]).await;
         let (token, _) = request(&mut stream).await;
         // A SaslAuthenticate response without an error, an error message, SASL bytes or a session lifetime.
-        answer(&mut stream, token, &[0, 0, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]).await;
+        respond(&mut stream, token, &[0, 0, 0xff, 0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]).await;
         let (id, _) = request(&mut stream).await;
-        answer(&mut stream, id, b"far").await;
+        respond(&mut stream, id, b"far").await;
     });
     let late = peer.call_raw(3, 0, Bytes::new(), Duration::from_millis(50)).await;
     assert!(matches!(late, Err(PeerError::TimedOut { .. })), "{late:?}");
@@ -210,7 +210,7 @@ async fn silent_connection_is_closed_and_replaced() {
         let (_silent, _) = listener.accept().await.unwrap();
         let (mut stream, _) = listener.accept().await.unwrap();
         let (id, _) = request(&mut stream).await;
-        answer(&mut stream, id, b"fresh").await;
+        respond(&mut stream, id, b"fresh").await;
     });
     assert_eq!(&peer.call_raw(3, 0, Bytes::new(), LONG).await.unwrap()[..], b"fresh");
     server.await.unwrap();
@@ -222,7 +222,7 @@ async fn response_with_a_wrong_correlation_id_closes_the_connection() {
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let (id, _) = request(&mut stream).await;
-        answer(&mut stream, id + 1, b"?").await;
+        respond(&mut stream, id + 1, b"?").await;
         assert_eq!(stream.read(&mut [0]).await.unwrap_or(0), 0);
     });
     let error = peer.call_raw(3, 0, Bytes::new(), LONG).await.unwrap_err();
@@ -234,12 +234,12 @@ async fn response_with_a_wrong_correlation_id_closes_the_connection() {
 async fn oversized_or_malformed_response_is_rejected() {
     let (listener, _) = listen().await;
     let port = listener.local_addr().unwrap().port();
-    let peer = Peer::new("127.0.0.1", port, PeerConfig { max_answer_bytes: 64, ..config() });
+    let peer = Peer::new("127.0.0.1", port, PeerConfig { max_response_bytes: 64, ..config() });
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let (id, _) = request(&mut stream).await;
         // A response of six bytes that claims an array of two billion elements.
-        answer(&mut stream, id, &[0, 0, 0x7f, 0xff, 0xff, 0xff]).await;
+        respond(&mut stream, id, &[0, 0, 0x7f, 0xff, 0xff, 0xff]).await;
         request(&mut stream).await;
         stream.write_all(&65u32.to_be_bytes()).await.unwrap();
         assert_eq!(stream.read(&mut [0]).await.unwrap_or(0), 0);
@@ -262,16 +262,16 @@ async fn request_that_times_out_in_the_queue_is_not_sent() {
         let (mut stream, _) = listener.accept().await.unwrap();
         let (first, _) = request(&mut stream).await;
         when_given_up.await.unwrap();
-        answer(&mut stream, first, b"1").await;
+        respond(&mut stream, first, b"1").await;
         let (third, frame) = request(&mut stream).await;
-        answer(&mut stream, third, &frame[frame.len() - 1..]).await;
+        respond(&mut stream, third, &frame[frame.len() - 1..]).await;
     });
     // The first request fills the limit, so the second times out unsent. The server receives the third one next.
     let first = peer.call_raw(3, 0, Bytes::from_static(b"1"), LONG);
     let second = async {
-        let answer = peer.call_raw(3, 0, Bytes::from_static(b"2"), Duration::from_millis(20)).await;
+        let response = peer.call_raw(3, 0, Bytes::from_static(b"2"), Duration::from_millis(20)).await;
         given_up.send(()).unwrap();
-        answer
+        response
     };
     let (first, second) = tokio::join!(first, second);
     assert_eq!(&first.unwrap()[..], b"1");
@@ -331,7 +331,7 @@ async fn deadline_counts_from_the_last_byte_of_a_request() {
             tokio::time::sleep(DEADLINE / 20).await;
             stream.read_exact(part).await.unwrap();
         }
-        answer(&mut stream, i32::from_be_bytes(*frame[4..].first_chunk().unwrap()), b"ok").await;
+        respond(&mut stream, i32::from_be_bytes(*frame[4..].first_chunk().unwrap()), b"ok").await;
         stream
     };
     let (response, _stream) = tokio::join!(peer.call_raw(0x7000, 0, vec![0; 60 * PART_BYTES].into(), DEADLINE), server);

@@ -358,7 +358,7 @@ impl Fetcher {
         let (config, node) = (self.broker.config(), self.broker.node_id());
         let may_grow =
             config.replica_fetch_max_bytes.is_none() && self.broker.topics.image().is_in_sync(node, key.0, key.1);
-        if may_grow { config.replica_fetch_response_max_bytes.min(limits::PEER_ANSWER_BYTES / 2) } else { 0 }
+        if may_grow { config.replica_fetch_response_max_bytes.min(limits::PEER_RESPONSE_BYTES / 2) } else { 0 }
     }
 
     /// Leaves a partition out of this round, and checks it again soon.
@@ -487,7 +487,7 @@ impl Fetcher {
         let bytes = |value: usize| i32::try_from(value).unwrap_or(i32::MAX);
         // Request at most half of the largest accepted response, which may also hold one extra batch and the fields around the
         // records.
-        let most = config.replica_fetch_response_max_bytes.min(limits::PEER_ANSWER_BYTES / 2);
+        let most = config.replica_fetch_response_max_bytes.min(limits::PEER_RESPONSE_BYTES / 2);
         let most = self.catch_up.as_ref().map_or(most, |it| most.min(it.pace.max_bytes()));
         let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
         for ((id, partition), params) in ask.partitions {

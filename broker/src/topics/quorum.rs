@@ -273,7 +273,9 @@ impl MetadataQuorum {
             ProposeError::NotLeader { leader } => {
                 ChangeError::NotController { leader: leader.and_then(|id| i32::try_from(id).ok()) }
             }
-            error @ (ProposeError::NoRoom { .. } | ProposeError::WaitsForRoom { .. }) if self.voters().len() > 1 => {
+            error @ (ProposeError::NoDiskSpace { .. } | ProposeError::WaitsForDiskSpace { .. })
+                if self.voters().len() > 1 =>
+            {
                 ChangeError::GivesWay(error)
             }
             error => ChangeError::Storage(MetadataError::Propose(error)),
@@ -335,7 +337,7 @@ impl MetadataQuorum {
     /// Members that answer this node and are of no use to it, with the reasons.
     pub(crate) fn refused(&self) -> BTreeMap<i32, String> {
         let members = self.as_voter().map(|quorum| quorum.status().members).unwrap_or_default();
-        members.into_iter().filter_map(|(id, known)| Some((i32::try_from(id).ok()?, known.refused?))).collect()
+        members.into_iter().filter_map(|(id, known)| Some((i32::try_from(id).ok()?, known.last_error?))).collect()
     }
 
     /// The generation of records that each voter can read, as far as this node was told.
@@ -352,7 +354,7 @@ impl MetadataQuorum {
             let (sender, receiver) = std::sync::mpsc::sync_channel::<()>(1);
             let quorum = quorum.clone();
             self.handle.spawn(spawn::boxed(async move {
-                quorum.compact_before_stop().await;
+                quorum.compact_before_shutdown().await;
                 quorum.shutdown().await;
                 drop(sender);
             }));

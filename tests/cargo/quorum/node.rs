@@ -121,7 +121,7 @@ fn a_thread_that_is_not_the_runtimes_may_propose() {
 
 async fn pull(quorum: &Quorum<Words>, observer: &Observer<Words>, max_bytes: u64) -> Result<bool, ObserveError> {
     let request = observer.request(max_bytes, Duration::ZERO);
-    observer.take(&quorum.handle(request).await)
+    observer.apply_response(&quorum.handle(request).await)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -144,7 +144,7 @@ async fn an_observer_takes_a_snapshot_in_pieces_and_then_commands_one_by_one() {
     assert_eq!(observer.voters(), [(1, "localhost:9093".to_owned())].into());
     assert!(!pull(&quorum, &observer, 100).await.unwrap(), "there is no more");
     let foreign = Observer::new("another cluster", Words::default());
-    assert!(matches!(pull(&quorum, &foreign, 100).await, Err(ObserveError::Refused(_))));
+    assert!(matches!(pull(&quorum, &foreign, 100).await, Err(ObserveError::Rejected(_))));
     quorum.shutdown().await;
 }
 
@@ -184,7 +184,7 @@ async fn an_observer_that_waits_is_answered_as_soon_as_there_is_news() {
     });
     quorum.propose(Command("news".to_owned())).await.unwrap();
     // Entries without a command may come first.
-    observer.take(&tokio::time::timeout(WAIT / 2, waiting).await.unwrap().unwrap()).unwrap();
+    observer.apply_response(&tokio::time::timeout(WAIT / 2, waiting).await.unwrap().unwrap()).unwrap();
     while pull(&quorum, &observer, 1_000).await.unwrap() {}
     assert_eq!(observer.read(|words| words.0.clone()), ["news"]);
     quorum.shutdown().await;
@@ -238,7 +238,7 @@ async fn a_node_that_stops_leaves_a_snapshot_where_its_journal_is_long_and_none_
         for number in before..words {
             quorum.propose(Command(format!("{number}{}", "x".repeat(100_000)))).await.unwrap();
         }
-        quorum.compact_before_stop().await;
+        quorum.compact_before_shutdown().await;
         quorum.shutdown().await;
         drop(quorum);
         assert_eq!(snapshot.exists(), is_long);
@@ -360,7 +360,7 @@ async fn a_voter_with_an_empty_log_rejects_observers() {
     let directory = in_memory();
     let empty = launch(one_of_three(directory.path()), Words::default(), Arc::new(NoTransport)).await.unwrap();
     let observer = Observer::new("a cluster", Words::default());
-    assert!(matches!(pull(&empty, &observer, 100).await, Err(ObserveError::Refused(_))));
+    assert!(matches!(pull(&empty, &observer, 100).await, Err(ObserveError::Rejected(_))));
     empty.shutdown().await;
 }
 
@@ -409,7 +409,7 @@ impl Machine for Earlier {
         if self.1 { self.0.apply(at, command) } else { Reply::default() }
     }
 
-    fn follows(&self) -> bool {
+    fn has_read_all(&self) -> bool {
         self.1
     }
 
@@ -434,7 +434,7 @@ async fn what_a_node_could_not_read_is_there_for_the_release_that_can() {
     for word in &words {
         quorum.propose(Command(word.clone())).await.unwrap();
     }
-    quorum.compact_before_stop().await;
+    quorum.compact_before_shutdown().await;
     quorum.shutdown().await;
     drop(quorum);
     let quorum = start(few).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jackdaw_broker::partition::follower::{self, EndOfLog, NextStep, Refusal};
 use jackdaw_broker::partition::leader::{Answer, Leader, Proposal, Surroundings};
 use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
-use jackdaw_broker_core::controller::registration::{Application, Beat, Extras};
+use jackdaw_broker_core::controller::registration::{Extras, Heartbeat, RegistrationRequest};
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::rules;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
@@ -194,10 +194,10 @@ impl Node {
     }
 
     /// How it asks to be registered.
-    pub(crate) fn application(&self) -> Application {
+    pub(crate) fn application(&self) -> RegistrationRequest {
         let listener =
             Endpoint { name: "PLAINTEXT".into(), host: self.id.to_string(), port: 9092, security_protocol: 0 };
-        Application {
+        RegistrationRequest {
             broker: self.id,
             cluster_id: CLUSTER.to_owned(),
             incarnation: Uuid::from_u128(self.incarnation),
@@ -210,13 +210,19 @@ impl Node {
     }
 
     /// What it says to the controller, once it is registered.
-    pub(crate) fn beat(&self, now: Duration) -> Option<Beat> {
+    pub(crate) fn beat(&self, now: Duration) -> Option<Heartbeat> {
         let missed = self.roles.iter().filter_map(|role| match role {
             Role::Follows { leader, waits: Some(since), .. } if now - *since > MISSED_AFTER => Some(*leader),
             _ => None,
         });
         let applied = self.catalog.image().version as i64;
-        Some(Beat { broker: self.id, epoch: self.epoch()?, applied, missed: missed.collect(), ..Beat::default() })
+        Some(Heartbeat {
+            broker: self.id,
+            epoch: self.epoch()?,
+            applied,
+            missed: missed.collect(),
+            ..Heartbeat::default()
+        })
     }
 
     /// The epoch of this life of the broker, once the metadata tells it.

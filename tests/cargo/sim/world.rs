@@ -7,7 +7,7 @@ use std::time::Duration;
 use jackdaw_broker::partition::leader::{Answer, Proposal};
 use jackdaw_broker_core::controller::liveness::Liveness;
 use jackdaw_broker_core::controller::log_election::LogElections;
-use jackdaw_broker_core::controller::registration::{Application, Beat};
+use jackdaw_broker_core::controller::registration::{Heartbeat, RegistrationRequest};
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
@@ -78,8 +78,8 @@ enum Message {
     Told(Told),
     Propose { partition: usize, broker_epoch: i64, proposal: Proposal },
     Answer { partition: usize, leader_epoch: i32, number: u64, answer: Answer },
-    Register(Box<Application>, Vec<(Uuid, i32)>),
-    Heartbeat(Beat),
+    Register(Box<RegistrationRequest>, Vec<(Uuid, i32)>),
+    Heartbeat(Heartbeat),
     Metadata,
 }
 
@@ -105,15 +105,15 @@ enum Event {
     Restart {
         node: i32,
     },
-    /// The controller finds a connection closed, or what became of a broker that it dialled, or asked whether it is there.
+    /// The controller notices that a broker's connection has closed.
     Closed {
         connection: u64,
     },
-    Dialed {
+    ConnectProbeEnded {
         broker: i32,
         epoch: i64,
     },
-    Asked {
+    RequestProbeEnded {
         broker: i32,
         epoch: i64,
     },
@@ -296,8 +296,8 @@ impl World {
             Event::Tick { node, .. } => self.tick(node),
             Event::Restart { node } => self.restart(node),
             Event::Closed { connection } => self.closed(connection),
-            Event::Dialed { broker, epoch } => self.dialed(broker, epoch),
-            Event::Asked { broker, epoch } => self.asked(broker, epoch),
+            Event::ConnectProbeEnded { broker, epoch } => self.connect_probe_ended(broker, epoch),
+            Event::RequestProbeEnded { broker, epoch } => self.request_probe_ended(broker, epoch),
             Event::Produce => self.produce(),
             Event::Fault => self.fault(),
         }

@@ -21,16 +21,16 @@ use crate::health::backoff::Backoffs;
 use crate::limits::FOLLOWERS_ASK_WITHIN;
 
 /// The pause between two connect probes of a broker that has not reconnected yet.
-pub const REDIAL: Duration = Duration::from_millis(100);
+pub const CONNECT_PROBE_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a new controller waits for a broker's heartbeat before the first connect probe. Running brokers connect
 /// within about this time, and a broker that exited together with the previous controller should be fenced quickly.
-pub const INTRODUCTION: Duration = Duration::from_millis(20);
+pub const FIRST_CONNECT_PROBE_AFTER: Duration = Duration::from_millis(20);
 
 /// The duration of the lease that a heartbeat response grants. During it, the broker may assume that it still leads its
 /// partitions, so request probes that time out do not fence it.
-pub const SURE_FOR: Duration = Duration::from_secs(1);
+pub const LEASE: Duration = Duration::from_secs(1);
 /// A report of a silent broker expires after this time. Followers repeat their reports with each heartbeat.
-const MISSED_FOR: Duration = Duration::from_secs(3);
+const REPORT_LIFETIME: Duration = Duration::from_secs(3);
 /// The time from a broker's last response until a follower has reported it, and the first request probe has failed.
 const FIRST_PROBE_FAILED: Duration = FOLLOWERS_ASK_WITHIN.saturating_add(SILENCE);
 /// The reporter id under which the voters' election of a new controller counts as a report against the previous one.
@@ -38,12 +38,12 @@ const VOTERS: i32 = -1;
 
 /// The result of a connect probe or a request probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dialed {
+pub enum ProbeResult {
     /// The connection was refused, so the broker's process has exited.
     Refused,
     /// The broker accepted the connect probe, or reacted to the request probe. The kernel also accepts connections for
     /// a process that is paused or exiting, so a connect probe does not prove that the broker works.
-    Taken,
+    Reached,
     /// The probe timed out, or the broker is unreachable. It may still be running.
     Unknown,
 }
@@ -54,71 +54,78 @@ pub struct Due {
     /// The ids and epochs of the brokers to fence.
     pub fence: Vec<(i32, i64)>,
     /// The ids and epochs of the brokers that need a connect probe, because they have no heartbeat connection.
-    pub dial: Vec<(i32, i64)>,
+    pub connect_probes: Vec<(i32, i64)>,
     /// The ids and epochs of the brokers that need a request probe, because they are suspected.
-    pub ask: Vec<(i32, i64)>,
+    pub request_probes: Vec<(i32, i64)>,
 }
 
 struct Session {
     epoch: i64,
     /// The time of the last heartbeat, or of the session's start. It is advanced after a pause of the controller.
-    heard: Duration,
+    last_heartbeat: Duration,
     /// The connection of the last heartbeat; `None` if it has closed, no heartbeat has arrived yet, or the broker is in
     /// this process.
     connection: Option<u64>,
     /// When the next connect probe is due. It is set only while a remote broker has no heartbeat connection.
-    dial_at: Option<Duration>,
-    dialing: bool,
+    connect_probe_at: Option<Duration>,
+    connect_probe_in_flight: bool,
     /// The followers that report this broker as silent, each with the time of its last report.
-    missed_by: BTreeMap<i32, Duration>,
+    reported_by: BTreeMap<i32, Duration>,
     /// When a controller that has just started began to wait for its first heartbeat.
     expected_since: Option<Duration>,
-    asking: bool,
+    request_probe_in_flight: bool,
     /// The last request probe got no response, and the controller has not been paused since.
-    is_silent: bool,
+    request_probe_failed: bool,
     /// When the unresponsive timeout expires. The first failed request probe sets it, and a response clears it.
     unresponsive_at: Option<Duration>,
     /// When the broker's lease expires. Until then, it may assume that it still leads its partitions.
-    sure_until: Duration,
+    lease_until: Duration,
 }
 
 impl Session {
-    fn new(epoch: i64, heard: Duration, connection: Option<u64>, dial_at: Option<Duration>) -> Session {
+    fn new(
+        epoch: i64,
+        last_heartbeat: Duration,
+        connection: Option<u64>,
+        connect_probe_at: Option<Duration>,
+    ) -> Session {
         Session {
             epoch,
-            heard,
+            last_heartbeat,
             connection,
-            dial_at,
-            dialing: false,
-            missed_by: BTreeMap::new(),
+            connect_probe_at,
+            connect_probe_in_flight: false,
+            reported_by: BTreeMap::new(),
             expected_since: None,
-            asking: false,
-            is_silent: false,
+            request_probe_in_flight: false,
+            request_probe_failed: false,
             unresponsive_at: None,
-            sure_until: heard + SURE_FOR,
+            lease_until: last_heartbeat + LEASE,
         }
     }
 
     /// Whether the broker runs in another process than this controller.
-    fn is_elsewhere(&self) -> bool {
-        self.connection.is_some() || self.dial_at.is_some()
+    fn is_remote(&self) -> bool {
+        self.connection.is_some() || self.connect_probe_at.is_some()
     }
 
     /// Whether a recent report names the broker as silent, or a controller that has just started still awaits its first
     /// heartbeat.
-    fn is_missed(&self, now: Duration) -> bool {
-        self.missed_by.values().chain(&self.expected_since).any(|said| now.saturating_sub(*said) < MISSED_FOR)
+    fn is_suspected(&self, now: Duration) -> bool {
+        self.reported_by.values().chain(&self.expected_since).any(|at| now.saturating_sub(*at) < REPORT_LIFETIME)
     }
 
     /// Whether the broker must be fenced now, because it responds neither to its followers nor to request probes.
-    fn is_lost(&self, now: Duration) -> bool {
-        self.lost_at(now).is_some_and(|at| at <= now)
+    fn is_unresponsive(&self, now: Duration) -> bool {
+        self.fence_at(now).is_some_and(|at| at <= now)
     }
 
     /// When a suspected broker that keeps failing its request probes is fenced: once both the unresponsive timeout and
     /// its lease have expired.
-    fn lost_at(&self, now: Duration) -> Option<Duration> {
-        self.unresponsive_at.filter(|_| self.is_silent && self.is_missed(now)).map(|at| at.max(self.sure_until))
+    fn fence_at(&self, now: Duration) -> Option<Duration> {
+        self.unresponsive_at
+            .filter(|_| self.request_probe_failed && self.is_suspected(now))
+            .map(|at| at.max(self.lease_until))
     }
 }
 
@@ -129,7 +136,7 @@ pub struct Liveness {
     unresponsive_timeout: Duration,
     sessions: BTreeMap<i32, Session>,
     backoffs: Backoffs,
-    looked: Duration,
+    last_tick: Duration,
 }
 
 impl Liveness {
@@ -137,7 +144,7 @@ impl Liveness {
     /// that time is fenced.
     pub fn new(session: Duration) -> Liveness {
         let (sessions, backoffs) = Default::default();
-        Liveness { session, unresponsive_timeout: FIRST_PROBE_FAILED, sessions, backoffs, looked: Duration::ZERO }
+        Liveness { session, unresponsive_timeout: FIRST_PROBE_FAILED, sessions, backoffs, last_tick: Duration::ZERO }
     }
 
     /// Sets how long a broker may respond neither to its followers nor to request probes before it is fenced.
@@ -154,38 +161,41 @@ impl Liveness {
     /// Starts a full session for each of these unfenced brokers, when this node becomes the active controller. A broker
     /// that does not connect soon gets a connect probe.
     pub fn begin(&mut self, now: Duration, brokers: impl IntoIterator<Item = (i32, i64)>) {
-        self.looked = now;
+        self.last_tick = now;
         let before = std::mem::take(&mut self.sessions);
         for (broker, epoch) in brokers {
             let connection =
                 before.get(&broker).filter(|known| known.epoch == epoch).and_then(|known| known.connection);
-            let dial_at = connection.is_none().then_some(now + INTRODUCTION);
-            self.sessions.insert(broker, Session::new(epoch, now, connection, dial_at));
+            let connect_probe_at = connection.is_none().then_some(now + FIRST_CONNECT_PROBE_AFTER);
+            self.sessions.insert(broker, Session::new(epoch, now, connection, connect_probe_at));
         }
     }
 
     /// Starts a full session for each of these unfenced brokers that has none. The record that unfences a broker can be
     /// committed after its heartbeat has failed, and that heartbeat then started no session.
-    pub fn look_after(&mut self, now: Duration, brokers: impl IntoIterator<Item = (i32, i64)>) {
-        let dial_at = Some(now + self.session);
+    pub fn track(&mut self, now: Duration, brokers: impl IntoIterator<Item = (i32, i64)>) {
+        let connect_probe_at = Some(now + self.session);
         for (broker, epoch) in brokers {
-            self.sessions.entry(broker).or_insert_with(|| Session::new(epoch, now, None, dial_at));
+            self.sessions.entry(broker).or_insert_with(|| Session::new(epoch, now, None, connect_probe_at));
         }
     }
 
-    /// Suspects the broker of the previous active controller. The voters have had no heartbeat from it for `unheard`,
+    /// Suspects the broker of the previous active controller. The voters have had no heartbeat from it for `silence`,
     /// so that much of its lease has already passed.
-    pub fn deposed(&mut self, now: Duration, broker: i32, unheard: Duration) {
+    pub fn deposed(&mut self, now: Duration, broker: i32, silence: Duration) {
         if let Some(session) = self.sessions.get_mut(&broker) {
-            session.missed_by.insert(VOTERS, now);
-            session.sure_until = (now + SURE_FOR).saturating_sub(unheard);
+            session.reported_by.insert(VOTERS, now);
+            session.lease_until = (now + LEASE).saturating_sub(silence);
         }
     }
 
     /// Suspects each remote broker until its first heartbeat, when this node has just started. After a power failure of
     /// all nodes, no follower reports a dead leader, so only request probes can detect it.
-    pub fn probe_until_heard(&mut self, now: Duration) {
-        self.sessions.values_mut().filter(|it| it.dial_at.is_some()).for_each(|it| it.expected_since = Some(now));
+    pub fn probe_until_first_heartbeat(&mut self, now: Duration) {
+        self.sessions
+            .values_mut()
+            .filter(|it| it.connect_probe_at.is_some())
+            .for_each(|it| it.expected_since = Some(now));
     }
 
     /// Discards all sessions, when this node stops being the active controller.
@@ -196,70 +206,70 @@ impl Liveness {
     /// Records a heartbeat that arrived on `connection`, which is `None` for the broker in this process. Returns
     /// whether the response grants a lease. A suspected broker gets none, because it may be able to send but not to
     /// receive.
-    pub fn heard(&mut self, now: Duration, broker: i32, epoch: i64, connection: Option<u64>) -> bool {
+    pub fn heartbeat_received(&mut self, now: Duration, broker: i32, epoch: i64, connection: Option<u64>) -> bool {
         // A delayed heartbeat of an earlier broker epoch must not replace the session of the current one.
         if self.sessions.get(&broker).is_some_and(|known| known.epoch > epoch) {
             return false;
         }
         let mut session = Session::new(epoch, now, connection, None);
         if let Some(before) = self.sessions.remove(&broker).filter(|before| before.epoch == epoch)
-            && !before.missed_by.is_empty()
+            && !before.reported_by.is_empty()
             && connection.is_some()
-            && before.is_missed(now)
+            && before.is_suspected(now)
         {
-            let Session { missed_by, asking, unresponsive_at, sure_until, .. } = before;
-            session = Session { missed_by, asking, unresponsive_at, sure_until, ..session };
+            let Session { reported_by, request_probe_in_flight, unresponsive_at, lease_until, .. } = before;
+            session = Session { reported_by, request_probe_in_flight, unresponsive_at, lease_until, ..session };
         }
-        let is_sure = session.missed_by.is_empty();
+        let grants_lease = session.reported_by.is_empty();
         self.sessions.insert(broker, session);
-        is_sure
+        grants_lease
     }
 
     /// Replaces the report of broker `by` about which of its leaders are silent. Returns whether a request probe is
     /// due.
-    pub fn missed(&mut self, now: Duration, by: i32, missed: &[i32]) -> bool {
+    pub fn report_silent(&mut self, now: Duration, by: i32, silent: &[i32]) -> bool {
         // A request probe uses the same network path as a follower in this process, so it cannot confirm that
         // follower's report. Such a report counts only once the broker's heartbeats are overdue too.
-        let is_local = self.sessions.get(&by).is_some_and(|it| !it.is_elsewhere());
+        let is_local = self.sessions.get(&by).is_some_and(|it| !it.is_remote());
         // The limit keeps a long session from delaying the detection that a short `broker.unresponsive.timeout.ms` is
         // set for.
-        let heartbeat_due = (self.session / 3).min(MISSED_FOR.max(self.unresponsive_timeout * 2));
+        let heartbeat_due = (self.session / 3).min(REPORT_LIFETIME.max(self.unresponsive_timeout * 2));
         for (broker, session) in &mut self.sessions {
-            let sends_heartbeats = session.connection.is_some() && now < session.heard + heartbeat_due;
-            if missed.contains(broker) && session.is_elsewhere() && !(is_local && sends_heartbeats) {
-                session.missed_by.insert(by, now);
+            let sends_heartbeats = session.connection.is_some() && now < session.last_heartbeat + heartbeat_due;
+            if silent.contains(broker) && session.is_remote() && !(is_local && sends_heartbeats) {
+                session.reported_by.insert(by, now);
             } else {
-                session.missed_by.remove(&by);
+                session.reported_by.remove(&by);
             }
         }
-        self.sessions.values().any(|session| !session.asking && session.is_missed(now))
+        self.sessions.values().any(|session| !session.request_probe_in_flight && session.is_suspected(now))
     }
 
     /// Records the result of a request probe. The returned actions fence the broker if it has exited or is
     /// unresponsive.
-    pub fn asked(&mut self, now: Duration, broker: i32, epoch: i64, found: Dialed) -> Due {
+    pub fn request_probe_ended(&mut self, now: Duration, broker: i32, epoch: i64, result: ProbeResult) -> Due {
         let mut due = Due::default();
         let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) else { return due };
-        session.asking = false;
-        match found {
-            Dialed::Taken => {
-                (session.is_silent, session.unresponsive_at) = (false, None);
-                session.missed_by.clear();
+        session.request_probe_in_flight = false;
+        match result {
+            ProbeResult::Reached => {
+                (session.request_probe_failed, session.unresponsive_at) = (false, None);
+                session.reported_by.clear();
                 session.expected_since = None;
             }
-            Dialed::Unknown => {
+            ProbeResult::Unknown => {
                 let factor = 2_u32.saturating_pow(self.backoffs.verdicts(now, (broker, epoch)));
                 let longest = self.unresponsive_timeout.max(self.session);
                 let timeout = self.unresponsive_timeout.saturating_mul(factor).min(longest);
-                session.is_silent = true;
+                session.request_probe_failed = true;
                 session.unresponsive_at.get_or_insert(now + timeout.saturating_sub(FIRST_PROBE_FAILED));
             }
-            Dialed::Refused => {}
+            ProbeResult::Refused => {}
         }
-        if session.is_lost(now) {
+        if session.is_unresponsive(now) {
             self.backoffs.note_fenced(now, (broker, epoch));
         }
-        if found == Dialed::Refused || session.is_lost(now) {
+        if result == ProbeResult::Refused || session.is_unresponsive(now) {
             self.sessions.remove(&broker);
             due.fence.push((broker, epoch));
         }
@@ -268,9 +278,9 @@ impl Liveness {
 
     /// Discards a failed request probe that ended so late that this process may have missed the response. The next tick
     /// repeats the probe.
-    pub fn probe_was_late(&mut self, broker: i32, epoch: i64) {
+    pub fn request_probe_was_late(&mut self, broker: i32, epoch: i64) {
         if let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) {
-            (session.asking, session.is_silent) = (false, false);
+            (session.request_probe_in_flight, session.request_probe_failed) = (false, false);
         }
     }
 
@@ -280,25 +290,27 @@ impl Liveness {
         let of = |session: &&mut Session| session.connection == Some(connection);
         let Some(session) = self.sessions.values_mut().find(of) else { return false };
         session.connection = None;
-        session.dial_at = Some(now);
+        session.connect_probe_at = Some(now);
         true
     }
 
     /// Records the result of a connect probe. The returned actions fence the broker if the connection was refused.
-    pub fn dialed(&mut self, now: Duration, broker: i32, epoch: i64, found: Dialed) -> Due {
+    pub fn connect_probe_ended(&mut self, now: Duration, broker: i32, epoch: i64, result: ProbeResult) -> Due {
         let mut due = Due::default();
         let Some(session) = self.sessions.get_mut(&broker).filter(|session| session.epoch == epoch) else { return due };
-        session.dialing = false;
-        if session.dial_at.is_none() {
+        session.connect_probe_in_flight = false;
+        if session.connect_probe_at.is_none() {
             // A heartbeat has arrived since the probe began, so the result is stale.
             return due;
         }
-        match found {
-            Dialed::Refused => {
+        match result {
+            ProbeResult::Refused => {
                 self.sessions.remove(&broker);
                 due.fence.push((broker, epoch));
             }
-            Dialed::Taken | Dialed::Unknown => session.dial_at = Some(now + REDIAL),
+            ProbeResult::Reached | ProbeResult::Unknown => {
+                session.connect_probe_at = Some(now + CONNECT_PROBE_INTERVAL);
+            }
         }
         due
     }
@@ -306,34 +318,34 @@ impl Liveness {
     /// Returns the brokers to fence and to probe now. The returned probes count as in flight until their results are
     /// recorded.
     pub fn tick(&mut self, now: Duration) -> Due {
-        let pause = now.saturating_sub(self.looked);
-        self.looked = now;
-        if pause > self.patience() {
+        let pause = now.saturating_sub(self.last_tick);
+        self.last_tick = now;
+        if pause > self.max_tick_gap() {
             // This process was paused or starved, so the heartbeats that the brokers sent meanwhile are still unread.
             for session in self.sessions.values_mut() {
-                session.heard = (session.heard + pause).min(now);
-                session.is_silent = false;
+                session.last_heartbeat = (session.last_heartbeat + pause).min(now);
+                session.request_probe_failed = false;
             }
         }
         let mut due = Due::default();
-        let patience = self.session;
+        let session_timeout = self.session;
         self.sessions.retain(|broker, session| {
-            if session.is_lost(now) {
+            if session.is_unresponsive(now) {
                 self.backoffs.note_fenced(now, (*broker, session.epoch));
-            } else if now.saturating_sub(session.heard) < patience {
+            } else if now.saturating_sub(session.last_heartbeat) < session_timeout {
                 return true;
             }
             due.fence.push((*broker, session.epoch));
             false
         });
         for (broker, session) in &mut self.sessions {
-            if !session.dialing && session.dial_at.is_some_and(|at| at <= now) {
-                session.dialing = true;
-                due.dial.push((*broker, session.epoch));
+            if !session.connect_probe_in_flight && session.connect_probe_at.is_some_and(|at| at <= now) {
+                session.connect_probe_in_flight = true;
+                due.connect_probes.push((*broker, session.epoch));
             }
-            if !session.asking && session.is_missed(now) {
-                session.asking = true;
-                due.ask.push((*broker, session.epoch));
+            if !session.request_probe_in_flight && session.is_suspected(now) {
+                session.request_probe_in_flight = true;
+                due.request_probes.push((*broker, session.epoch));
             }
         }
         due
@@ -341,28 +353,28 @@ impl Liveness {
 
     /// Extends all sessions while a metadata command that was queued at `since` is slow, because heartbeats may be
     /// waiting for that command.
-    pub fn held_up(&mut self, now: Duration, since: Duration) {
-        let patience = self.patience();
-        if now.saturating_sub(since) > patience {
+    pub fn heartbeats_delayed(&mut self, now: Duration, since: Duration) {
+        let max_tick_gap = self.max_tick_gap();
+        if now.saturating_sub(since) > max_tick_gap {
             for session in self.sessions.values_mut() {
-                session.heard = session.heard.max(now.saturating_sub(patience));
+                session.last_heartbeat = session.last_heartbeat.max(now.saturating_sub(max_tick_gap));
             }
         }
     }
 
     /// The longest interval between two ticks that does not count as a pause of this process.
-    fn patience(&self) -> Duration {
+    fn max_tick_gap(&self) -> Duration {
         self.session / 4
     }
 
     /// The time until the next [`Liveness::tick`] is due, unless an event arrives before.
     pub fn wait(&self, now: Duration) -> Duration {
         let session = |session: &Session| {
-            let ends = (session.heard + self.session).min(session.lost_at(now).unwrap_or(Duration::MAX));
-            let dial = session.dial_at.filter(|_| !session.dialing).unwrap_or(ends);
-            ends.min(dial).saturating_sub(now)
+            let ends = (session.last_heartbeat + self.session).min(session.fence_at(now).unwrap_or(Duration::MAX));
+            let probe_at = session.connect_probe_at.filter(|_| !session.connect_probe_in_flight).unwrap_or(ends);
+            ends.min(probe_at).saturating_sub(now)
         };
-        self.sessions.values().map(session).min().unwrap_or(self.session).min(self.patience() / 2)
+        self.sessions.values().map(session).min().unwrap_or(self.session).min(self.max_tick_gap() / 2)
     }
 
     /// Discards the session of a broker that was fenced or unregistered for another reason.
@@ -374,9 +386,9 @@ impl Liveness {
     pub fn presence(&self, now: Duration, broker: i32) -> Presence {
         match self.sessions.get(&broker) {
             None => Presence::Gone,
-            Some(session) if now.saturating_sub(session.heard) >= self.session => Presence::Gone,
-            Some(session) if session.dial_at.is_some() => Presence::Doubtful,
-            Some(_) => Presence::Here,
+            Some(session) if now.saturating_sub(session.last_heartbeat) >= self.session => Presence::Gone,
+            Some(session) if session.connect_probe_at.is_some() => Presence::Disconnected,
+            Some(_) => Presence::Connected,
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::metadata::record_versions;
 
 /// The registration request that a broker sends at startup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Application {
+pub struct RegistrationRequest {
     /// The broker's `node.id`.
     pub broker: i32,
     /// The cluster id in the broker's log directories.
@@ -68,9 +68,9 @@ pub struct Extras {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
     /// The broker's session is valid, and its heartbeat connection is open.
-    Here,
+    Connected,
     /// The broker's session is valid, but it has no heartbeat connection. It may have exited.
-    Doubtful,
+    Disconnected,
     /// The broker's session has expired, or its process is known to have exited.
     Gone,
 }
@@ -145,28 +145,28 @@ pub fn register(
     image: &Image,
     cluster_id: &str,
     presence: Presence,
-    wish: &Application,
+    request: &RegistrationRequest,
     defaults: ElectionDefaults,
 ) -> Result<Granted, RegistrationError> {
-    check_form(image, cluster_id, wish)?;
-    let known = image.brokers.get(&wish.broker);
-    if let Some(known) = known.filter(|known| known.registration.incarnation != wish.incarnation) {
-        check_not_taken(&known.registration, known.fenced, presence, wish)?;
+    validate(image, cluster_id, request)?;
+    let known = image.brokers.get(&request.broker);
+    if let Some(known) = known.filter(|known| known.registration.incarnation != request.incarnation) {
+        check_not_taken(&known.registration, known.fenced, presence, request)?;
     }
     let mut registration = Registration {
         epoch: i64::try_from(image.version).unwrap_or(i64::MAX - 1) + 1,
-        incarnation: wish.incarnation,
-        rack: wish.rack.clone(),
-        listeners: wish.listeners.clone(),
-        dirs: wish.dirs.iter().map(Uuid::to_string).collect(),
-        message_max_bytes: wish.extras.message_max_bytes,
-        replica_fetch_max_bytes: wish.extras.replica_fetch_max_bytes,
-        write_caching: wish.extras.write_caching,
-        min_insync_replicas: wish.extras.min_insync_replicas,
-        reads: wish.extras.reads,
-        settings: wish.extras.settings.clone(),
+        incarnation: request.incarnation,
+        rack: request.rack.clone(),
+        listeners: request.listeners.clone(),
+        dirs: request.dirs.iter().map(Uuid::to_string).collect(),
+        message_max_bytes: request.extras.message_max_bytes,
+        replica_fetch_max_bytes: request.extras.replica_fetch_max_bytes,
+        write_caching: request.extras.write_caching,
+        min_insync_replicas: request.extras.min_insync_replicas,
+        reads: request.extras.reads,
+        settings: request.extras.settings.clone(),
     };
-    size_rule::check_registration(image, wish.broker, &registration)?;
+    size_rule::check_registration(image, request.broker, &registration)?;
     if let Some(known) = known {
         let same = Registration { epoch: known.registration.epoch, ..registration.clone() };
         if same == known.registration {
@@ -175,25 +175,25 @@ pub fn register(
         registration.epoch = registration.epoch.max(known.registration.epoch + 1);
     }
     let unclean = known.is_some_and(|known| {
-        known.registration.incarnation != wish.incarnation && wish.previous_epoch != known.registration.epoch
+        known.registration.incarnation != request.incarnation && request.previous_epoch != known.registration.epoch
     });
     let epoch = registration.epoch;
     let defaults = least(image, defaults).with_min_isr(registration.min_insync_replicas);
-    let mut records = vec![Record::BrokerRegistered { broker: wish.broker, registration, unclean, defaults }];
-    records.extend(dirs_record(image, wish));
+    let mut records = vec![Record::BrokerRegistered { broker: request.broker, registration, unclean, defaults }];
+    records.extend(dirs_record(image, request));
     Ok(Granted { epoch, records })
 }
 
 /// The record that sets a cluster-wide `min.insync.replicas` when the first broker of a new cluster registers, as Kafka
 /// does (KIP-966). All leaders then use one value, regardless of their static settings. It is the first broker's static
 /// value, or else the default.
-pub fn first_settings(image: &Image, wish: &Application, defaults: ElectionDefaults) -> Option<Record> {
+pub fn first_settings(image: &Image, request: &RegistrationRequest, defaults: ElectionDefaults) -> Option<Record> {
     const MIN_ISR: &str = "min.insync.replicas";
     // Other commands, such as that of the first SCRAM users, may precede the first registration.
     let is_first = (image.version == 0 || is_new_cluster(image)) && image.brokers.is_empty();
     // In a cluster that already has topics, the static values apply until an operator sets a cluster-wide one.
     (is_first && image.topics().next().is_none() && !image.cluster_configs.contains_key(MIN_ISR)).then(|| {
-        let min_isr = wish.extras.min_insync_replicas.unwrap_or(defaults.min_insync_replicas);
+        let min_isr = request.extras.min_insync_replicas.unwrap_or(defaults.min_insync_replicas);
         let mut configs = Configs::clone(&image.cluster_configs);
         configs.insert(MIN_ISR.to_owned(), min_isr.to_string());
         Record::BrokerConfigsChanged { broker: None, configs }
@@ -202,53 +202,53 @@ pub fn first_settings(image: &Image, wish: &Application, defaults: ElectionDefau
 
 /// The record of the broker's log directories, if they differ from the recorded ones. A broker that has always had a
 /// single directory needs no record, because it cannot run without that directory.
-fn dirs_record(image: &Image, wish: &Application) -> Option<Record> {
-    let known = image.log_dirs.get(&wish.broker).filter(|known| !known.is_empty());
-    let dirs = &wish.extras.known_dirs;
-    let news = match known {
+fn dirs_record(image: &Image, request: &RegistrationRequest) -> Option<Record> {
+    let known = image.log_dirs.get(&request.broker).filter(|known| !known.is_empty());
+    let dirs = &request.extras.known_dirs;
+    let has_changed = match known {
         Some(known) => known != dirs,
         None => dirs.len() > 1,
     };
-    news.then(|| Record::LogDirsChanged { broker: wish.broker, dirs: dirs.clone() })
+    has_changed.then(|| Record::LogDirsChanged { broker: request.broker, dirs: dirs.clone() })
 }
 
-fn check_form(image: &Image, cluster_id: &str, wish: &Application) -> Result<(), RegistrationError> {
-    let broker = wish.broker;
-    if wish.cluster_id != cluster_id {
-        let (theirs, ours) = (wish.cluster_id.clone(), cluster_id.to_owned());
+fn validate(image: &Image, cluster_id: &str, request: &RegistrationRequest) -> Result<(), RegistrationError> {
+    let broker = request.broker;
+    if request.cluster_id != cluster_id {
+        let (theirs, ours) = (request.cluster_id.clone(), cluster_id.to_owned());
         return Err(RegistrationError::OtherCluster { broker, theirs, ours });
     }
     let invalid = |reason: &str| Err(RegistrationError::Invalid { broker, reason: reason.to_owned() });
     if broker < 0 {
         return invalid("a node id must not be negative");
     }
-    if wish.incarnation.is_nil() {
+    if request.incarnation.is_nil() {
         return invalid("it has no incarnation id");
     }
-    if wish.listeners.is_empty() {
+    if request.listeners.is_empty() {
         return invalid("it has no listener");
     }
-    if wish.extras.reads < record_versions::of(image) {
+    if request.extras.reads < record_versions::of(image) {
         return invalid(
             "its release cannot read the metadata of this cluster: start it with the release of the other nodes, or a later one",
         );
     }
-    if let Err(unsupported) = features::check_generation(image, wish.extras.reads) {
+    if let Err(unsupported) = features::check_generation(image, request.extras.reads) {
         return invalid(&unsupported.to_string());
     }
-    check_reachable(image, wish)?;
-    if wish.extras.message_max_bytes == 0 {
+    check_reachable(image, request)?;
+    if request.extras.message_max_bytes == 0 {
         return invalid("it does not report its message.max.bytes: only Jackdaw brokers can join this cluster");
     }
-    if wish.dirs.iter().any(|dir| dir.as_u128() < 100) {
+    if request.dirs.iter().any(|dir| dir.as_u128() < 100) {
         return invalid("log directory ids below 100 are reserved");
     }
-    if (1..wish.dirs.len()).any(|at| wish.dirs[..at].contains(&wish.dirs[at])) {
+    if (1..request.dirs.len()).any(|at| request.dirs[..at].contains(&request.dirs[at])) {
         return invalid("two of its log directories have the same id");
     }
     for (other, known) in image.brokers.iter().filter(|(other, _)| **other != broker) {
         let taken = |dir: &&Uuid| known.registration.dirs.contains(&dir.to_string());
-        if let Some(dir) = wish.dirs.iter().find(taken) {
+        if let Some(dir) = request.dirs.iter().find(taken) {
             return Err(RegistrationError::DirectoryTaken { broker, dir: *dir, other: *other });
         }
     }
@@ -256,21 +256,21 @@ fn check_form(image: &Image, cluster_id: &str, wish: &Application) -> Result<(),
 }
 
 /// Checks that all brokers advertise a host, once the cluster has more than one. A single broker does not need to.
-fn check_reachable(image: &Image, wish: &Application) -> Result<(), RegistrationError> {
-    let broker = wish.broker;
+fn check_reachable(image: &Image, request: &RegistrationRequest) -> Result<(), RegistrationError> {
+    let broker = request.broker;
     let mut others = image.brokers.iter().filter(|(id, _)| **id != broker).peekable();
     if others.peek().is_none() {
         return Ok(());
     }
-    let nowhere = |listeners: &[Endpoint]| listeners.iter().find(|listener| listener.host.is_empty()).cloned();
+    let without_host = |listeners: &[Endpoint]| listeners.iter().find(|listener| listener.host.is_empty()).cloned();
     let invalid = |reason: String| Err(RegistrationError::Invalid { broker, reason });
-    if let Some(Endpoint { name, port, .. }) = nowhere(&wish.listeners) {
+    if let Some(Endpoint { name, port, .. }) = without_host(&request.listeners) {
         return invalid(format!(
             "its listener {name} binds to all addresses of its machine, and advertises no address to the other \
              brokers: start it with advertised.listeners={name}://HOST:{port}"
         ));
     }
-    match others.find_map(|(id, known)| Some((id, nowhere(&known.registration.listeners)?))) {
+    match others.find_map(|(id, known)| Some((id, without_host(&known.registration.listeners)?))) {
         None => Ok(()),
         Some((id, Endpoint { name, port, .. })) => invalid(format!(
             "broker {id}, until now the only broker, advertises no address to other brokers: restart broker {id} \
@@ -285,24 +285,24 @@ fn check_not_taken(
     known: &Registration,
     fenced: bool,
     presence: Presence,
-    wish: &Application,
+    request: &RegistrationRequest,
 ) -> Result<(), RegistrationError> {
-    let same_place = known.listeners.iter().any(|endpoint| wish.listeners.contains(endpoint));
+    let same_address = known.listeners.iter().any(|endpoint| request.listeners.contains(endpoint));
     let ended = match presence {
         Presence::Gone => true,
-        Presence::Doubtful => fenced || same_place,
-        Presence::Here => false,
+        Presence::Disconnected => fenced || same_address,
+        Presence::Connected => false,
     };
     if ended {
         return Ok(());
     }
     let at = known.listeners.first().map_or_else(String::new, |at| format!("{}:{}", at.host, at.port));
-    Err(RegistrationError::Duplicate { broker: wish.broker, at })
+    Err(RegistrationError::Duplicate { broker: request.broker, at })
 }
 
 /// The content of a broker's periodic heartbeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Beat {
+pub struct Heartbeat {
     /// The broker's `node.id`.
     pub broker: i32,
     /// The broker epoch of the sender's registration.
@@ -334,8 +334,8 @@ pub struct HeartbeatReply {
     pub fenced: bool,
     /// The broker may complete its controlled shutdown.
     pub should_shut_down: bool,
-    /// The response grants the broker a [lease](super::liveness::SURE_FOR) on the partitions that it leads.
-    pub is_sure: bool,
+    /// The response grants the broker a [lease](super::liveness::LEASE) on the partitions that it leads.
+    pub grants_lease: bool,
     /// The records to commit before the response is sent.
     pub records: Vec<Record>,
 }
@@ -384,20 +384,20 @@ pub fn heartbeat(
     image: &Image,
     offline: &Offline,
     full: &Full,
-    beat: &Beat,
+    request: &Heartbeat,
     defaults: ElectionDefaults,
 ) -> Result<HeartbeatReply, BrokerEpochError> {
-    let Beat { broker, epoch, .. } = *beat;
+    let Heartbeat { broker, epoch, .. } = *request;
     check_epoch(image, broker, epoch)?;
     let known = image.brokers.get(&broker).ok_or(BrokerEpochError::NotRegistered { broker })?;
     let defaults = least(image, defaults);
     let mut reply =
-        HeartbeatReply { caught_up: beat.applied >= epoch, fenced: known.fenced, ..HeartbeatReply::default() };
-    if beat.want_shut_down {
+        HeartbeatReply { caught_up: request.applied >= epoch, fenced: known.fenced, ..HeartbeatReply::default() };
+    if request.want_shut_down {
         // Applying the record moves every leadership that can move, so the broker may shut down as soon as it gets the
         // response.
         reply.should_shut_down = true;
-        if beat.want_fence && !known.fenced {
+        if request.want_fence && !known.fenced {
             reply.fenced = true;
             reply.records.push(Record::BrokerFenced { broker, epoch, defaults });
         } else if known.is_active() {
@@ -405,7 +405,7 @@ pub fn heartbeat(
         }
         return Ok(reply);
     }
-    match (known.fenced, beat.want_fence) {
+    match (known.fenced, request.want_fence) {
         (true, false) if reply.caught_up => {
             reply.fenced = false;
             reply.records.push(Record::BrokerUnfenced { broker, epoch, defaults });
@@ -416,11 +416,11 @@ pub fn heartbeat(
         }
         _ => {}
     }
-    if let Some(cordoned) = beat.cordoned.filter(|cordoned| *cordoned != known.cordoned) {
+    if let Some(cordoned) = request.cordoned.filter(|cordoned| *cordoned != known.cordoned) {
         reply.records.push(Record::BrokerCordoned { broker, epoch, cordoned });
     }
-    reply.records.extend(offline_records(image, offline, broker, &beat.offline, &beat.hung, defaults));
-    reply.records.extend(full_records(image, full, broker, &beat.full, defaults));
+    reply.records.extend(offline_records(image, offline, broker, &request.offline, &request.hung, defaults));
+    reply.records.extend(full_records(image, full, broker, &request.full, defaults));
     Ok(reply)
 }
 

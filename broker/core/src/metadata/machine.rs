@@ -113,7 +113,7 @@ impl Machine for MetadataMachine {
         Reply(serde_json::to_string(&result).expect("a result is a number or text"))
     }
 
-    fn follows(&self) -> bool {
+    fn has_read_all(&self) -> bool {
         self.stuck.is_none()
     }
 

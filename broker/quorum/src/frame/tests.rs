@@ -11,10 +11,10 @@ fn a_tail_torn_at_any_byte_leaves_the_frames_before_it() {
     let bytes = file(&[(1, "a"), (2, "bb"), (2, "ccc"), (3, "")]);
     let ends = [0, 21, 43, 66, 86];
     assert_eq!(bytes.len(), 86);
-    for cut in 0..=bytes.len() {
-        let scan = scan(&bytes[..cut]).unwrap();
-        let whole = ends.iter().filter(|end| **end <= cut).count() - 1;
-        assert_eq!((scan.frames.len(), scan.sound), (whole, ends[whole]), "cut at {cut}");
+    for length in 0..=bytes.len() {
+        let scan = scan(&bytes[..length]).unwrap();
+        let whole = ends.iter().filter(|end| **end <= length).count() - 1;
+        assert_eq!((scan.frames.len(), scan.intact), (whole, ends[whole]), "truncated to {length}");
     }
 }
 
@@ -28,9 +28,9 @@ fn flipped_bit_is_a_torn_tail_in_the_last_write_and_corruption_in_an_earlier_one
             // A later sync proves that the writes of syncs 1 and 2 had completed, so only the write of sync 3 can be
             // torn.
             0..21 => assert_eq!(scan(&bytes).unwrap_err().at, 0, "bit at {at}"),
-            21..43 => assert_eq!(scan(&bytes).unwrap_err(), Damage { at: 21, proof: 43 }, "bit at {at}"),
-            43..66 => assert_eq!(scan(&bytes).unwrap().sound, 43, "bit at {at}"),
-            _ => assert_eq!(scan(&bytes).unwrap().sound, 66, "bit at {at}"),
+            21..43 => assert_eq!(scan(&bytes).unwrap_err(), Corruption { at: 21, proof: 43 }, "bit at {at}"),
+            43..66 => assert_eq!(scan(&bytes).unwrap().intact, 43, "bit at {at}"),
+            _ => assert_eq!(scan(&bytes).unwrap().intact, 66, "bit at {at}"),
         }
     }
 }
@@ -39,7 +39,7 @@ fn flipped_bit_is_a_torn_tail_in_the_last_write_and_corruption_in_an_earlier_one
 fn bytes_without_a_valid_length_or_magic_are_not_a_frame() {
     let mut bytes = file(&[(1, "a")]);
     bytes[4..8].copy_from_slice(&u32::MAX.to_le_bytes());
-    assert_eq!(scan(&bytes).unwrap().sound, 0);
-    assert_eq!(scan(&[]).unwrap().sound, 0);
-    assert_eq!(scan(&[0; 4096]).unwrap().sound, 0);
+    assert_eq!(scan(&bytes).unwrap().intact, 0);
+    assert_eq!(scan(&[]).unwrap().intact, 0);
+    assert_eq!(scan(&[0; 4096]).unwrap().intact, 0);
 }

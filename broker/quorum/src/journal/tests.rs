@@ -6,7 +6,7 @@ fn open(path: &Path) -> Arc<dyn Disk> {
     Arc::new(Directory::open(path).unwrap())
 }
 
-fn told(results: &Sender<io::Result<()>>) -> Done {
+fn callback(results: &Sender<io::Result<()>>) -> Done {
     let results = results.clone();
     Box::new(move |result| results.send(result).unwrap())
 }
@@ -32,8 +32,8 @@ fn interrupted_rewrite_leaves_the_old_journal() {
     assert_eq!(payloads, [b"a".to_vec()]);
     assert!(!directory.path().join("journal.new").exists());
     let (results, outcomes) = channel();
-    journal.rewrite(vec![b"b".to_vec()], told(&results));
-    journal.append(vec![b"c".to_vec()], told(&results));
+    journal.rewrite(vec![b"b".to_vec()], callback(&results));
+    journal.append(vec![b"c".to_vec()], callback(&results));
     outcomes.recv().unwrap().unwrap();
     drop(journal);
     assert_eq!(Journal::open(&disk, "journal").unwrap().1, [b"b".to_vec(), b"c".to_vec()]);

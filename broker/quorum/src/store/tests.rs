@@ -17,9 +17,9 @@ fn disk_in(directory: &tempfile::TempDir) -> Arc<dyn Disk> {
     Arc::new(Directory::open(directory.path()).unwrap())
 }
 
-struct Nothing;
+struct EmptyMachine;
 
-impl Machine for Nothing {
+impl Machine for EmptyMachine {
     fn apply(&mut self, _: At, _: Command) -> Reply {
         Reply::default()
     }
@@ -37,8 +37,8 @@ impl Machine for Nothing {
 async fn entries_are_purged_only_after_their_snapshot_is_on_the_disk() {
     let directory = tempfile::tempdir().unwrap();
     let mut store = Store::open(&disk_in(&directory)).unwrap();
-    let mut machine = StateMachine::open(disk_in(&directory), Nothing, Arc::default()).unwrap();
-    store.keep_what_is_in_no_snapshot(machine.kept());
+    let mut machine = StateMachine::open(disk_in(&directory), EmptyMachine, Arc::default()).unwrap();
+    store.purge_only_after_snapshot(machine.snapshot_status());
     store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
     // Like openraft, the test requests the purge before the snapshot is installed.
     let mut purging = store.clone();
@@ -73,18 +73,18 @@ async fn a_log_that_lacks_committed_entries_fails_startup() {
     let directory = tempfile::tempdir().unwrap();
     let options = crate::Options::new(1, directory.path(), "c", crate::Voters::AsStored);
     let disk = disk_in(&directory);
-    crate::identity::Identities::make(&disk, &options).unwrap();
+    crate::identity::Identities::create(&disk, &options).unwrap();
     let entry = Record::Entry(blank_ent::<TypeConfig>(1, 7, 0));
     Store::open(&disk).unwrap().record_blocking(vec![entry, Record::Committed(Some(log_id(1, 7, 9)))]).unwrap();
-    let started = crate::Quorum::start(disk, options, Nothing, Arc::new(crate::NoTransport));
+    let started = crate::Quorum::start(disk, options, EmptyMachine, Arc::new(crate::NoTransport));
     let error = tokio::time::timeout(Duration::from_secs(20), started).await.unwrap().err().unwrap();
     assert!(error.to_string().contains("entries up to 9 were committed"), "{error}");
 }
 
 /// A disk whose writes fail while the flag is set, as if it were full.
-struct Small(AtomicBool);
+struct MockDisk(AtomicBool);
 
-impl Disk for Small {
+impl Disk for MockDisk {
     fn load(&self, _: &str) -> io::Result<Option<Vec<u8>>> {
         Ok(None)
     }
@@ -108,17 +108,17 @@ impl Disk for Small {
 
 #[tokio::test]
 async fn full_disk_is_reported_while_it_blocks_the_installation_of_a_snapshot() {
-    let (disk, room) = (Arc::new(Small(AtomicBool::new(true))), Arc::new(Room::default()));
+    let (disk, space) = (Arc::new(MockDisk(AtomicBool::new(true))), Arc::new(DiskSpace::default()));
     let shared: Arc<dyn Disk> = disk.clone();
-    let mut machine = StateMachine::open(shared, Nothing, Arc::clone(&room)).unwrap();
-    let mut missing = room.missing();
+    let mut machine = StateMachine::open(shared, EmptyMachine, Arc::clone(&space)).unwrap();
+    let mut shortage = space.shortage();
     let meta = Meta { last_log_id: Some(log_id(1, 7, 100)), ..Meta::default() };
     let installed = tokio::spawn(async move { machine.install_snapshot(&meta, Box::default()).await });
-    let told = missing.wait_for(Option::is_some);
-    tokio::time::timeout(Duration::from_secs(20), told).await.unwrap().unwrap();
+    let reported = shortage.wait_for(Option::is_some);
+    tokio::time::timeout(Duration::from_secs(20), reported).await.unwrap().unwrap();
     disk.0.store(false, Ordering::SeqCst);
     installed.await.unwrap().unwrap();
-    assert!(missing.borrow().is_none());
+    assert!(shortage.borrow().is_none());
 }
 
 #[tokio::test]
@@ -126,11 +126,11 @@ async fn observers_get_no_uncommitted_entries_while_a_new_leaders_snapshot_repla
     let directory = tempfile::tempdir().unwrap();
     let mut store = Store::open(&disk_in(&directory)).unwrap();
     store.blocking_append((0..5).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
-    let told = |term, index| store.commands(At { term: 1, index: 2 }, At { term, index }, u64::MAX);
-    assert_eq!(told(1, 4), Some((Vec::new(), At { term: 1, index: 4 })));
+    let commands = |term, index| store.commands(At { term: 1, index: 2 }, At { term, index }, u64::MAX);
+    assert_eq!(commands(1, 4), Some((Vec::new(), At { term: 1, index: 4 })));
     // A snapshot from term 2 has been applied, but the entries of term 1 are not purged yet.
-    assert_eq!(told(2, 100), None);
-    assert_eq!(told(2, 4), None);
+    assert_eq!(commands(2, 100), None);
+    assert_eq!(commands(2, 4), None);
 }
 
 #[tokio::test]
@@ -139,7 +139,7 @@ async fn the_last_entries_before_a_snapshot_are_kept_by_number_and_by_bytes() {
     let mut store = Store::open(&disk_in(&directory)).unwrap();
     store.blocking_append((0..100).map(|index| blank_ent::<TypeConfig>(1, 7, index))).await.unwrap();
     let each = store.bytes() / 100;
-    assert_eq!(store.dispensable(89, 10, u64::MAX), Some(79));
-    assert_eq!(store.dispensable(89, 50, each * 5 + each / 2), Some(84));
-    assert_eq!(store.dispensable(89, 1_000, u64::MAX), None);
+    assert_eq!(store.purgeable_upto(89, 10, u64::MAX), Some(79));
+    assert_eq!(store.purgeable_upto(89, 50, each * 5 + each / 2), Some(84));
+    assert_eq!(store.purgeable_upto(89, 1_000, u64::MAX), None);
 }

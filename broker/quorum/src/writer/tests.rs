@@ -9,7 +9,7 @@ use super::*;
 
 /// A mock disk with one file and a limited capacity. All writes fail while `broken` is set.
 #[derive(Default)]
-struct Small {
+struct MockDisk {
     file: Arc<Mutex<Vec<u8>>>,
     capacity: Arc<AtomicU64>,
     broken: Arc<AtomicBool>,
@@ -17,7 +17,7 @@ struct Small {
     reserved: u64,
 }
 
-impl Disk for Small {
+impl Disk for MockDisk {
     fn load(&self, _: &str) -> io::Result<Option<Vec<u8>>> {
         Ok(Some(self.file.lock().clone()))
     }
@@ -33,7 +33,7 @@ impl Disk for Small {
     fn append(&self, _: &str, length: u64) -> io::Result<Box<dyn Append>> {
         self.file.lock().truncate(usize::try_from(length).unwrap());
         let (file, capacity, broken) = (self.file.clone(), self.capacity.clone(), self.broken.clone());
-        Ok(Box::new(Small { file, capacity, broken, reserved: 0 }))
+        Ok(Box::new(MockDisk { file, capacity, broken, reserved: 0 }))
     }
 
     fn run(&self, _: Writer) -> io::Result<Option<JoinHandle<()>>> {
@@ -45,17 +45,17 @@ impl Disk for Small {
     }
 }
 
-impl Append for Small {
+impl Append for MockDisk {
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.broken.load(Ordering::SeqCst) {
             return Err(io::Error::other("broken"));
         }
         let mut file = self.file.lock();
-        let room = usize::try_from(self.capacity.load(Ordering::SeqCst).max(self.reserved))
+        let space = usize::try_from(self.capacity.load(Ordering::SeqCst).max(self.reserved))
             .unwrap()
             .saturating_sub(file.len());
-        file.extend(bytes.iter().take(room));
-        if room < bytes.len() { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+        file.extend(bytes.iter().take(space));
+        if space < bytes.len() { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 
     fn reserve(&mut self, length: u64, more: u64) -> io::Result<()> {
@@ -71,21 +71,21 @@ impl Append for Small {
     }
 }
 
-struct Tried {
-    disk: Arc<Small>,
+struct Fixture {
+    disk: Arc<MockDisk>,
     state: State,
     results: Sender<io::Result<()>>,
     outcomes: std::sync::mpsc::Receiver<io::Result<()>>,
 }
 
-impl Tried {
-    fn with(capacity: u64) -> Tried {
-        let disk = Arc::new(Small::default());
+impl Fixture {
+    fn with(capacity: u64) -> Fixture {
+        let disk = Arc::new(MockDisk::default());
         disk.capacity.store(capacity, Ordering::SeqCst);
         let shared: Arc<dyn Disk> = disk.clone();
         let state = State::new(&shared, "journal", (0, 1), &Arc::default()).unwrap();
         let (results, outcomes) = channel();
-        Tried { disk, state, results, outcomes }
+        Fixture { disk, state, results, outcomes }
     }
 
     fn done(&self) -> Done {
@@ -113,14 +113,14 @@ impl Tried {
 
 #[test]
 fn queued_appends_are_written_together_and_synced_once() {
-    let tried = Tried::with(1 << 20);
+    let fixture = Fixture::with(1 << 20);
     let (jobs, receiver) = unbounded_channel();
     for number in 0..100_u8 {
         jobs.send(Job::Note { payloads: vec![vec![number, 0]] }).unwrap();
-        jobs.send(Job::Append { payloads: vec![vec![number, 1]], done: tried.done() }).unwrap();
+        jobs.send(Job::Append { payloads: vec![vec![number, 1]], done: fixture.done() }).unwrap();
     }
     drop(jobs);
-    let Tried { disk, state, results, outcomes } = tried;
+    let Fixture { disk, state, results, outcomes } = fixture;
     drop(results);
     Writer { state, jobs: receiver }.run();
     assert_eq!(outcomes.iter().filter(|result| result.is_ok()).count(), 100);
@@ -133,71 +133,71 @@ fn queued_appends_are_written_together_and_synced_once() {
 
 #[test]
 fn nothing_is_written_after_the_first_failure() {
-    let mut tried = Tried::with(1 << 20);
-    tried.disk.broken.store(true, Ordering::SeqCst);
-    assert!(tried.append(b"a"));
-    assert!(tried.outcomes.recv().unwrap().is_err());
+    let mut fixture = Fixture::with(1 << 20);
+    fixture.disk.broken.store(true, Ordering::SeqCst);
+    assert!(fixture.append(b"a"));
+    assert!(fixture.outcomes.recv().unwrap().is_err());
     // The writer stays failed although the disk works again.
-    tried.disk.broken.store(false, Ordering::SeqCst);
-    assert!(tried.append(b"b"));
-    let error = tried.outcomes.recv().unwrap().unwrap_err().to_string();
+    fixture.disk.broken.store(false, Ordering::SeqCst);
+    assert!(fixture.append(b"b"));
+    let error = fixture.outcomes.recv().unwrap().unwrap_err().to_string();
     assert!(error.contains("an earlier write failed"), "{error}");
-    assert!(tried.rewrite(b"c"));
-    assert!(tried.outcomes.recv().unwrap().is_err());
-    assert_eq!(tried.stored(), []);
+    assert!(fixture.rewrite(b"c"));
+    assert!(fixture.outcomes.recv().unwrap().is_err());
+    assert_eq!(fixture.stored(), []);
 }
 
 #[test]
 fn append_to_a_full_disk_waits_for_space_and_leaves_no_partial_frame() {
-    let mut tried = Tried::with(50);
-    let missing = tried.state.room.missing();
-    assert!(tried.append(b"a"));
-    tried.outcomes.recv().unwrap().unwrap();
+    let mut fixture = Fixture::with(50);
+    let shortage = fixture.state.space.shortage();
+    assert!(fixture.append(b"a"));
+    fixture.outcomes.recv().unwrap().unwrap();
     for _ in 0..3 {
-        assert!(!tried.append(b"does not fit into what is left"));
-        assert!(tried.outcomes.try_recv().is_err(), "no callback has run yet");
-        assert!(missing.borrow().is_some());
+        assert!(!fixture.append(b"does not fit into what is left"));
+        assert!(fixture.outcomes.try_recv().is_err(), "no callback has run yet");
+        assert!(shortage.borrow().is_some());
     }
-    tried.disk.capacity.store(1 << 20, Ordering::SeqCst);
-    assert!(tried.append(b"b"));
-    assert_eq!(tried.outcomes.try_iter().filter(Result::is_ok).count(), 4);
-    assert!(missing.borrow().is_none());
-    assert_eq!(tried.stored().len(), 5);
-    assert_eq!(tried.stored().last(), Some(&(2, b"b".to_vec())));
+    fixture.disk.capacity.store(1 << 20, Ordering::SeqCst);
+    assert!(fixture.append(b"b"));
+    assert_eq!(fixture.outcomes.try_iter().filter(Result::is_ok).count(), 4);
+    assert!(shortage.borrow().is_none());
+    assert_eq!(fixture.stored().len(), 5);
+    assert_eq!(fixture.stored().last(), Some(&(2, b"b".to_vec())));
 }
 
 #[test]
 fn rewrite_on_a_full_disk_leaves_the_journal_unchanged() {
-    let mut tried = Tried::with(50);
-    assert!(tried.append(b"a"));
-    assert!(tried.rewrite(&[7; 100]));
-    assert!(tried.append(b"b"));
-    let outcomes: Vec<bool> = tried.outcomes.try_iter().map(|outcome| outcome.is_ok()).collect();
+    let mut fixture = Fixture::with(50);
+    assert!(fixture.append(b"a"));
+    assert!(fixture.rewrite(&[7; 100]));
+    assert!(fixture.append(b"b"));
+    let outcomes: Vec<bool> = fixture.outcomes.try_iter().map(|outcome| outcome.is_ok()).collect();
     assert_eq!(outcomes, [true, false, true]);
-    assert_eq!(tried.stored(), [(1, b"a".to_vec()), (2, b"b".to_vec())]);
+    assert_eq!(fixture.stored(), [(1, b"a".to_vec()), (2, b"b".to_vec())]);
 }
 
 #[test]
 fn shutdown_does_not_wait_for_disk_space() {
-    let mut tried = Tried::with(10);
-    assert!(!tried.append(b"a"));
-    tried.state.room.close();
-    assert!(tried.state.work());
-    assert!(tried.outcomes.recv().unwrap().is_err());
-    tried.disk.capacity.store(1 << 20, Ordering::SeqCst);
-    assert!(tried.append(b"b"));
-    assert!(tried.outcomes.recv().unwrap().is_err(), "no append follows a failed one");
+    let mut fixture = Fixture::with(10);
+    assert!(!fixture.append(b"a"));
+    fixture.state.space.close();
+    assert!(fixture.state.work());
+    assert!(fixture.outcomes.recv().unwrap().is_err());
+    fixture.disk.capacity.store(1 << 20, Ordering::SeqCst);
+    assert!(fixture.append(b"b"));
+    assert!(fixture.outcomes.recv().unwrap().is_err(), "no append follows a failed one");
 }
 
 #[test]
 fn corruption_in_a_rewritten_journal_is_not_mistaken_for_a_torn_tail() {
-    let mut tried = Tried::with(1 << 20);
-    assert!(tried.append(b"a"));
-    let done = tried.done();
+    let mut fixture = Fixture::with(1 << 20);
+    assert!(fixture.append(b"a"));
+    let done = fixture.done();
     let payloads: Vec<Vec<u8>> = (0..5_u8).map(|number| vec![number]).collect();
-    tried.state.plan(Job::Rewrite { payloads, done });
-    assert!(tried.state.work());
-    let whole = tried.disk.file.lock().clone();
+    fixture.state.plan(Job::Rewrite { payloads, done });
+    assert!(fixture.state.work());
+    let whole = fixture.disk.file.lock().clone();
     let last = whole.len() - 21;
     for at in 0..last {
         let mut bytes = whole.clone();
@@ -205,17 +205,17 @@ fn corruption_in_a_rewritten_journal_is_not_mistaken_for_a_torn_tail() {
         assert!(frame::scan(&bytes).is_err(), "byte {at}");
     }
     // A frame that is appended after the rewrite is readable too.
-    assert!(tried.append(b"b"));
-    assert_eq!(tried.stored().len(), 6);
+    assert!(fixture.append(b"b"));
+    assert_eq!(fixture.stored().len(), 6);
 }
 
 #[test]
 fn appends_continue_in_reserved_space_when_the_disk_fills() {
-    for step in [Tried::append, Tried::rewrite] {
-        let mut tried = Tried::with(2 * AHEAD);
-        assert!(step(&mut tried, b"before"));
-        tried.disk.capacity.store(0, Ordering::SeqCst);
-        assert!((0..1000).all(|_| tried.append(&[7; 500])));
-        assert_eq!(tried.stored().len(), 1001);
+    for step in [Fixture::append, Fixture::rewrite] {
+        let mut fixture = Fixture::with(2 * RESERVE_BYTES);
+        assert!(step(&mut fixture, b"before"));
+        fixture.disk.capacity.store(0, Ordering::SeqCst);
+        assert!((0..1000).all(|_| fixture.append(&[7; 500])));
+        assert_eq!(fixture.stored().len(), 1001);
     }
 }

@@ -205,7 +205,7 @@ async fn what_a_leader_has_lost_to_damage_its_followers_keep() {
 async fn a_follower_may_receive_more_than_a_request_may_have() {
     let test = TestBroker::start(&[("socket.request.max.bytes", "1000000")]).await;
     let wanted = test.broker().config().replica_fetch_response_max_bytes;
-    let taken = test.broker().channel.peer_config().max_answer_bytes;
+    let taken = test.broker().channel.peer_config().max_response_bytes;
     assert!(taken > 2 * wanted, "{taken} bytes of answers that may have {wanted}, and more for one batch");
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::election_defaults;
-use jackdaw_broker_core::controller::registration::Beat;
+use jackdaw_broker_core::controller::registration::Heartbeat;
 use jackdaw_broker_core::health::step_down;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::Record;
@@ -19,27 +19,29 @@ use crate::topics::Removal;
 /// Handles an accepted heartbeat with these `delays`, and returns those of the cluster. Blocks if a replica leaves its ISR.
 pub(crate) fn receive(
     broker: &Broker,
-    beat: &Beat,
+    heartbeat: &Heartbeat,
     delays: Option<DelayReport>,
     leaving: &[PartitionId],
 ) -> DelayReport {
-    let (now, sender) = (broker.clock.monotonic(), (beat.broker, beat.epoch));
+    let (now, sender) = (broker.clock.monotonic(), (heartbeat.broker, heartbeat.epoch));
     let is_degraded = delays.as_ref().is_some_and(|it| !it.degraded.is_empty());
     if broker.members.liveness.lock().backoffs().note_heartbeat(now, sender, is_degraded) {
-        tracing::warn!(broker = beat.broker, "removing the replicas of a degraded log directory from their ISRs");
+        tracing::warn!(broker = heartbeat.broker, "removing the replicas of a degraded log directory from their ISRs");
     }
     let verdicts = broker.members.liveness.lock().backoffs().verdicts(now, sender);
     let (response, degraded) = {
         let (catalog, mut reports) = (broker.topics.quorum().catalog(), broker.members.delays.lock());
-        reports.add(now, sender, delays, &beat.missed);
-        (reports.for_broker(catalog.image(), beat.broker, verdicts), reports.degraded(catalog.image()))
+        reports.add(now, sender, delays, &heartbeat.missed);
+        (reports.for_broker(catalog.image(), heartbeat.broker, verdicts), reports.degraded(catalog.image()))
     };
-    if !beat.missed.is_empty() {
+    if !heartbeat.missed.is_empty() {
         broker.members.leaders_missed.notify_one();
     }
     let defaults = election_defaults(&broker.config());
-    let partitions = commit(broker, &|image| match image.broker_of_epoch(beat.broker, beat.epoch) {
-        Some(_) if !leaving.is_empty() => step_down::without_degraded(image, beat.broker, leaving, &degraded, defaults),
+    let partitions = commit(broker, &|image| match image.broker_of_epoch(heartbeat.broker, heartbeat.epoch) {
+        Some(_) if !leaving.is_empty() => {
+            step_down::without_degraded(image, heartbeat.broker, leaving, &degraded, defaults)
+        }
         _ => Vec::new(),
     });
     broker.topics.changes().count_removals(Removal::Slow, partitions);

@@ -32,7 +32,7 @@ pub(super) async fn resign_if_needed(broker: &Broker) {
 fn are_others_a_majority(status: &Status, timeout: Duration) -> bool {
     let voters = status.members.values().filter(|it| it.member.voter);
     let responding =
-        voters.clone().filter(|it| it.refused.is_none() && it.since_contact.is_some_and(|ago| ago < timeout));
+        voters.clone().filter(|it| it.last_error.is_none() && it.since_contact.is_some_and(|ago| ago < timeout));
     responding.count() > voters.count() / 2
 }
 

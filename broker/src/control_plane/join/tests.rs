@@ -22,20 +22,20 @@ fn election_and_snapshot_settings_reach_the_quorum() {
 
 #[test]
 fn node_with_a_configured_cluster_id_is_new_if_its_directories_are() {
-    let mut told = config(&[]);
-    told.cluster_id = Some("A".to_owned());
+    let mut configured = config(&[]);
+    configured.cluster_id = Some("A".to_owned());
     let of = |known: Option<&str>| {
-        let own = introduce(&told, known.map(str::to_owned));
+        let own = own_identity(&configured, known.map(str::to_owned));
         (own.cluster, own.is_new)
     };
     assert_eq!([of(None), of(Some("A"))], [(Some("A".to_owned()), true), (Some("A".to_owned()), false)]);
 }
 
 /// Reads one request, and returns the header of its response: the length and the correlation id.
-async fn question<S: AsyncReadExt + Unpin>(stream: &mut S, answer: &[u8]) -> Vec<u8> {
+async fn read_request<S: AsyncReadExt + Unpin>(stream: &mut S, response: &[u8]) -> Vec<u8> {
     let mut frame = vec![0; stream.read_u32().await.unwrap() as usize];
     stream.read_exact(&mut frame).await.unwrap();
-    [&(answer.len() as u32 + 4).to_be_bytes()[..], &frame[4..8]].concat()
+    [&(response.len() as u32 + 4).to_be_bytes()[..], &frame[4..8]].concat()
 }
 
 #[tokio::test]
@@ -44,7 +44,7 @@ async fn slow_response_reaches_an_observer_as_long_as_its_bytes_keep_arriving() 
     let address = listener.local_addr().unwrap().to_string();
     let voter = async {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let head = question(&mut stream, b"news").await;
+        let head = read_request(&mut stream, b"news").await;
         let pieces: [&[u8]; 3] = [&head, b"ne", b"ws"];
         for piece in pieces {
             // Each pause is shorter than the silence timeout, but their sum is longer.
@@ -54,8 +54,8 @@ async fn slow_response_reaches_an_observer_as_long_as_its_bytes_keep_arriving() 
         stream
     };
     let wire = QuorumTransport::with(PeerConfig::new("test"), "c").for_observer();
-    let (answer, _stream) = tokio::join!(wire.pull(&address, Bytes::new()), voter);
-    assert_eq!(answer.as_deref(), Ok(&b"news"[..]));
+    let (response, _stream) = tokio::join!(wire.pull(&address, Bytes::new()), voter);
+    assert_eq!(response.as_deref(), Ok(&b"news"[..]));
 }
 
 #[tokio::test]
@@ -63,21 +63,21 @@ async fn exit_of_a_leader_is_detected_at_once_unless_it_never_responded() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let peer = Peer::new("127.0.0.1", port, PeerConfig::new("test"));
-    let told = tokio::sync::Notify::new();
+    let exited = tokio::sync::Notify::new();
     let ends = async {
         let (mut stream, _) = listener.accept().await.unwrap();
         let who = Who::default().encode();
-        let head = question(&mut stream, &who).await;
+        let head = read_request(&mut stream, &who).await;
         stream.write_all(&[&head[..], &who[..]].concat()).await.unwrap();
         drop((stream, listener));
-        told.notified().await;
+        exited.notified().await;
     };
     tokio::select! {
         () = ends => {}
-        () = tell_when_gone(&peer, || told.notify_one()) => {}
+        () = on_exit(&peer, || exited.notify_one()) => {}
     }
     let other = Peer::new("127.0.0.1", port, PeerConfig::new("test"));
-    let watching = tell_when_gone(&other, || panic!("the peer never responded"));
+    let watching = on_exit(&other, || panic!("the peer never responded"));
     assert!(tokio::time::timeout(PAUSE, watching).await.is_err());
 }
 
@@ -86,7 +86,7 @@ fn node_that_has_run_before_starts_although_a_voters_name_leads_to_another_node(
     let settings = config(&[]);
     let other = Who { node: 3, ..Who::default() };
     let check = |cluster: Option<&str>, address| {
-        check_answer(&settings, &introduce(&settings, cluster.map(str::to_owned)), (Some(2), address), &other)
+        check_response(&settings, &own_identity(&settings, cluster.map(str::to_owned)), (Some(2), address), &other)
     };
     assert_eq!(check(Some("A"), "node-2:9093"), Ok(()));
     assert!(check(Some("A"), "10.0.0.2:9093").is_err());

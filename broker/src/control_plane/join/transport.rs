@@ -40,7 +40,10 @@ impl QuorumTransport {
     pub(super) fn new(config: &Config, tls: &Tls, cluster_id: &str) -> QuorumTransport {
         let (login, tls) = (config.sasl.to_controllers.clone(), tls.to_controllers());
         let defaults = PeerConfig::new(format!("controller-{}", config.node_id));
-        QuorumTransport::with(PeerConfig { unheard: UNACKNOWLEDGED_TIMEOUT, login, tls, ..defaults }, cluster_id)
+        QuorumTransport::with(
+            PeerConfig { unacknowledged_timeout: UNACKNOWLEDGED_TIMEOUT, login, tls, ..defaults },
+            cluster_id,
+        )
     }
 
     pub(super) fn with(config: PeerConfig, cluster_id: &str) -> QuorumTransport {
@@ -89,7 +92,7 @@ impl QuorumTransport {
             PeerError::Refused { .. } | PeerError::Unreachable { .. } | PeerError::Insecure { .. } => {
                 CallError::Unreachable(error.to_string())
             }
-            error => CallError::NoAnswer(error.to_string()),
+            error => CallError::NoResponse(error.to_string()),
         })
     }
 }

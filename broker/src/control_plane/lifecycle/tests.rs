@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-use jackdaw_broker_core::controller::registration::{Application, Beat, BrokerEpochError};
+use jackdaw_broker_core::controller::registration::{BrokerEpochError, Heartbeat, RegistrationRequest};
 use jackdaw_broker_core::controller::testing;
 use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record};
 use jackdaw_protocol::messages::ElectLeadersRequest;
@@ -13,8 +13,8 @@ use crate::control_plane::members;
 use crate::testing::{TestBroker, damage, on_full_disk, until};
 
 /// As another node would register, whose listener is at that port.
-fn other(broker: &TestBroker, id: i32, port: u16) -> Application {
-    Application {
+fn other(broker: &TestBroker, id: i32, port: u16) -> RegistrationRequest {
+    RegistrationRequest {
         broker: id,
         cluster_id: broker.broker().cluster_id().to_owned(),
         incarnation: Uuid::new_v4(),
@@ -106,7 +106,7 @@ async fn a_broker_whose_process_is_gone_is_fenced_when_its_connection_closes() {
     let free = crate::net::bind::bind("L", "127.0.0.1", 0).await.unwrap().address.port();
     let wish = other(&broker, 7, free);
     let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
-    let said = Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    let said = Heartbeat { broker: 7, epoch, applied: epoch, ..Default::default() };
     let reply = here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     here.topics.wait_published();
     assert!(!reply.fenced && here.topics.image().is_active(7));
@@ -123,7 +123,7 @@ async fn a_broker_that_only_lost_its_connection_stays_and_one_that_is_silent_doe
     let listening = u16::try_from(broker.port()).unwrap();
     let wish = other(&broker, 7, listening);
     let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
-    let said = Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    let said = Heartbeat { broker: 7, epoch, applied: epoch, ..Default::default() };
     here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     here.topics.wait_published();
     let began = here.clock.monotonic();
@@ -139,7 +139,7 @@ async fn a_cordoned_broker_gets_no_new_partition_whoever_is_the_controller() {
     let here = broker.broker();
     let wish = other(&broker, 7, u16::try_from(broker.port()).unwrap());
     let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
-    let said = Beat { broker: 7, epoch, applied: epoch, ..Default::default() };
+    let said = Heartbeat { broker: 7, epoch, applied: epoch, ..Default::default() };
     here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     let holders = |topic: &str| {
         broker.create(topic, 6, &[]);
@@ -148,7 +148,7 @@ async fn a_cordoned_broker_gets_no_new_partition_whoever_is_the_controller() {
         partitions.iter().flat_map(|partition| partition.replicas.to_vec()).collect::<std::collections::BTreeSet<_>>()
     };
     assert_eq!(holders("before"), [1, 7].into());
-    let said = Beat { cordoned: Some(true), ..said };
+    let said = Heartbeat { cordoned: Some(true), ..said };
     here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     assert_eq!(holders("after"), [1].into());
 }
@@ -160,7 +160,7 @@ async fn an_operator_has_another_replica_lead_once_the_leader_says_that_its_log_
     let wish = other(&broker, 7, u16::try_from(broker.port()).unwrap());
     let epoch = here.blocking(|| members::register(here, &wish, &[], Some(70))).unwrap().unwrap();
     let says = |offline| {
-        let said = Beat { broker: 7, epoch, applied: epoch, offline, ..Beat::default() };
+        let said = Heartbeat { broker: 7, epoch, applied: epoch, offline, ..Heartbeat::default() };
         here.blocking(|| members::heartbeat(here, &said, Some(70))).unwrap().unwrap();
     };
     says(Vec::new());

@@ -25,9 +25,9 @@ async fn slow_command_on_the_controller_fences_no_broker() {
     });
     begun.recv().unwrap();
     let now = here.clock.monotonic();
-    here.members.liveness.lock().heard(now, 7, 70, Some(700));
+    here.members.liveness.lock().heartbeat_received(now, 7, 70, Some(700));
     // The controller checks the sessions once a second, for a minute.
-    let fenced: Vec<_> = (1..=60).flat_map(|at| look(here, now + Duration::from_secs(at)).0.fence).collect();
+    let fenced: Vec<_> = (1..=60).flat_map(|at| check_sessions(here, now + Duration::from_secs(at)).0.fence).collect();
     drop(end);
     command.join().unwrap().unwrap();
     assert!(fenced.is_empty(), "{fenced:?}");
@@ -38,9 +38,9 @@ async fn session_expires_after_the_configured_timeout() {
     let test = TestBroker::start(&[("broker.session.timeout.ms", "5000")]).await;
     let now = test.broker().clock.monotonic();
     let mut liveness = test.broker().members.liveness.lock();
-    liveness.heard(now, 7, 70, Some(700));
+    liveness.heartbeat_received(now, 7, 70, Some(700));
     let after = |ms| liveness.presence(now + Duration::from_millis(ms), 7);
-    assert_eq!([after(4_999), after(5_000)], [Presence::Here, Presence::Gone]);
+    assert_eq!([after(4_999), after(5_000)], [Presence::Connected, Presence::Gone]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,22 +52,22 @@ async fn new_controller_tracks_brokers_that_are_not_published_yet() {
         let records = registered(broker, registration(broker, far_epoch(broker)));
         quorum.as_voter().unwrap().propose_blocking(command(quorum.version(), &records)).unwrap();
     };
-    let (stands, standing) = mpsc::channel();
-    let (go_on, goes_on) = mpsc::channel::<()>();
-    let goes_on = parking_lot::Mutex::new(goes_on);
+    let (blocks, blocked) = mpsc::channel();
+    let (resume, resumed) = mpsc::channel::<()>();
+    let resumed = parking_lot::Mutex::new(resumed);
     here.topics.on_publish(Arc::new(move |registry| {
         if registry.image.brokers.contains_key(&6) {
-            let _ = stands.send(());
-            let _ = goes_on.lock().recv();
+            let _ = blocks.send(());
+            let _ = resumed.lock().recv();
         }
     }));
     register(6);
-    standing.recv().unwrap();
+    blocked.recv().unwrap();
     register(7);
     assert!(!here.topics.image().brokers.contains_key(&7));
     begin_or_end(here, here.clock.monotonic(), true);
     let presence = here.members.liveness.lock().presence(here.clock.monotonic(), 7);
-    drop(go_on);
+    drop(resume);
     assert_ne!(presence, Presence::Gone);
 }
 
@@ -76,19 +76,19 @@ async fn a_heartbeat_that_changes_nothing_does_not_wait_for_the_command_lock() {
     let test = TestBroker::start(&[]).await;
     let here = test.broker();
     here.topics.change(|_| (registered(6, registration(6, far_epoch(6))).to_vec(), ())).unwrap();
-    let said = Beat { broker: 6, epoch: far_epoch(6), applied: far_epoch(6), ..Beat::default() };
+    let request = Heartbeat { broker: 6, epoch: far_epoch(6), applied: far_epoch(6), ..Heartbeat::default() };
     let under_lock = || {
         let (responds, response) = mpsc::channel();
-        let (broker, said) = (here.clone(), said.clone());
+        let (broker, request) = (here.clone(), request.clone());
         let in_flight = |_: &Catalog| {
-            std::thread::spawn(move || responds.send(heartbeat(&broker, &said, Some(60)).unwrap().unwrap()).is_ok());
+            std::thread::spawn(move || responds.send(heartbeat(&broker, &request, Some(60)).unwrap().unwrap()).is_ok());
             (Vec::new(), response.recv_timeout(Duration::from_secs(20)))
         };
         here.topics.change(in_flight).unwrap().unwrap()
     };
-    assert!(under_lock().is_sure);
+    assert!(under_lock().grants_lease);
     here.members.fencing.lock().insert((6, far_epoch(6)));
-    assert!(!under_lock().is_sure, "no lease for a broker that is being fenced");
+    assert!(!under_lock().grants_lease, "no lease for a broker that is being fenced");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -97,16 +97,16 @@ async fn a_heartbeat_that_fencing_overtakes_grants_no_lease() {
     let here = test.broker();
     let epoch = far_epoch(6);
     here.topics.change(|_| (registered(6, registration(6, epoch)).to_vec(), ())).unwrap();
-    let said = Beat { broker: 6, epoch, applied: epoch, ..Beat::default() };
+    let request = Heartbeat { broker: 6, epoch, applied: epoch, ..Heartbeat::default() };
     // The heartbeat blocks on the lock of `full`, while it holds the lock of `offline`.
     let (full, broker) = (here.members.full.lock(), here.clone());
-    let in_flight = std::thread::spawn(move || heartbeat(&broker, &said, Some(60)).unwrap().unwrap());
+    let in_flight = std::thread::spawn(move || heartbeat(&broker, &request, Some(60)).unwrap().unwrap());
     while !here.members.offline.is_locked() {
         std::thread::yield_now();
     }
     here.members.fencing.lock().insert((6, epoch));
     drop(full);
-    assert!(!in_flight.join().unwrap().is_sure);
+    assert!(!in_flight.join().unwrap().grants_lease);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,15 +141,16 @@ async fn broker_that_was_unfenced_without_a_successful_heartbeat_gets_a_session(
     let records = registered(6, registration(6, far_epoch(6))).to_vec();
     here.topics.change(|_| (records, ())).unwrap();
     let now = here.clock.monotonic();
-    look(here, now);
+    check_sessions(here, now);
     assert_ne!(here.members.liveness.lock().presence(now, 6), Presence::Gone);
 }
 
 #[test]
 fn learner_that_receives_no_metadata_is_added_again() {
     for (votes, due) in [(None, [true, true, false]), (Some(false), [false, true, true]), (Some(true), [false; 3])] {
-        let is_due = [(true, false), (true, true), (false, false)].map(|(is, waits)| is_due(votes, is, waits));
-        assert_eq!(is_due, due, "{votes:?}: with an address, also without metadata, without an address");
+        let needed =
+            [(true, false), (true, true), (false, false)].map(|(is, waits)| needs_learner_change(votes, is, waits));
+        assert_eq!(needed, due, "{votes:?}: with an address, also without metadata, without an address");
     }
 }
 
@@ -162,7 +163,7 @@ async fn connect_probe_detects_a_process_that_accepts_a_connection_and_exits() {
         drop(listener);
     });
     let config = PeerConfig::new("test");
-    assert_eq!(knock("127.0.0.1", port, &config).await, Dialed::Refused);
+    assert_eq!(connect_probe("127.0.0.1", port, &config).await, ProbeResult::Refused);
     ending.await.unwrap();
 }
 
@@ -172,13 +173,13 @@ async fn connect_probe_reaches_a_process_that_keeps_a_connection_or_closes_all()
     let port = listener.local_addr().unwrap().port();
     let config = PeerConfig::new("test");
     // The process does not call `accept`, but the kernel completes the connection.
-    assert_eq!(knock("127.0.0.1", port, &config).await, Dialed::Taken);
+    assert_eq!(connect_probe("127.0.0.1", port, &config).await, ProbeResult::Reached);
     let full = tokio::spawn(async move {
         loop {
             drop(listener.accept().await.unwrap());
         }
     });
-    assert_eq!(knock("127.0.0.1", port, &config).await, Dialed::Taken);
+    assert_eq!(connect_probe("127.0.0.1", port, &config).await, ProbeResult::Reached);
     full.abort();
 }
 
@@ -188,17 +189,17 @@ async fn request_probe_distinguishes_paused_running_and_exited_processes() {
     let port = listener.local_addr().unwrap().port();
     let config = PeerConfig::new("test");
     // As for a paused process, the kernel completes the connection, but no response follows.
-    assert_eq!(question("127.0.0.1", port, &config).await, Dialed::Unknown);
+    assert_eq!(request_probe("127.0.0.1", port, &config).await, ProbeResult::Unknown);
     // Like a running broker at its connection limit, the listener closes each new connection.
     let full = tokio::spawn(async move {
         loop {
             drop(listener.accept().await.unwrap());
         }
     });
-    assert_eq!(question("127.0.0.1", port, &config).await, Dialed::Taken);
+    assert_eq!(request_probe("127.0.0.1", port, &config).await, ProbeResult::Reached);
     full.abort();
     let _ = full.await;
-    assert_eq!(question("127.0.0.1", port, &config).await, Dialed::Refused);
+    assert_eq!(request_probe("127.0.0.1", port, &config).await, ProbeResult::Refused);
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn node_states(broker: &Broker, image: &Image) -> Vec<(Labels, bool)> {
         brokers.map(|(id, state)| (Labels::new(&[("node_id", id), ("role", &"broker")]), state.fenced)).collect();
     if let Some(status) = broker.topics.quorum().as_voter().map(Quorum::status) {
         for (id, voter) in status.members.iter().filter(|(_, known)| known.member.voter) {
-            let responds = voter.refused.is_none() && voter.since_contact.is_some_and(|since| since < VOTER_SILENCE);
+            let responds = voter.last_error.is_none() && voter.since_contact.is_some_and(|since| since < VOTER_SILENCE);
             let is_down = status.leader != Some(*id) && !responds;
             nodes.push((Labels::new(&[("node_id", id), ("role", &"controller")]), is_down));
         }

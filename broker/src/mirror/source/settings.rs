@@ -57,8 +57,8 @@ pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -
     Ok(PeerConfig {
         connect_timeout: CONNECT_TIMEOUT,
         request_timeout: SILENCE_TIMEOUT,
-        unheard: UNACKNOWLEDGED_TIMEOUT,
-        max_answer_bytes: MAX_RESPONSE_BYTES,
+        unacknowledged_timeout: UNACKNOWLEDGED_TIMEOUT,
+        max_response_bytes: MAX_RESPONSE_BYTES,
         max_in_flight: 1024,
         backoff: Duration::from_millis(50),
         login,

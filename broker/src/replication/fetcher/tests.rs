@@ -186,7 +186,7 @@ async fn a_fetcher_asks_for_no_more_than_it_takes_as_an_answer_whatever_is_set()
     let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
     let ask = fetcher.session.next_request();
     let asked = usize::try_from(fetcher.request(ask, Duration::ZERO).max_bytes).unwrap();
-    let taken = broker.broker().channel.peer_config().max_answer_bytes;
+    let taken = broker.broker().channel.peer_config().max_response_bytes;
     assert!(asked <= taken / 2, "{asked} bytes are asked for, and {taken} taken");
 }
 

@@ -237,10 +237,13 @@ async fn a_voter_alone_refuses_what_does_not_fit_and_goes_on_when_there_is_room(
             }
         };
         let refused = tokio::time::timeout(Duration::from_secs(1), refused).await.expect("an answer at once");
-        assert!(matches!(refused, ProposeError::NoRoom { .. } | ProposeError::WaitsForRoom { .. }), "{refused:?}");
+        assert!(
+            matches!(refused, ProposeError::NoDiskSpace { .. } | ProposeError::WaitsForDiskSpace { .. }),
+            "{refused:?}"
+        );
         world.pass(Duration::from_secs(60)).await;
         let refused = leader.propose(command(base, "refused")).await;
-        assert!(matches!(refused, Err(ProposeError::NoRoom { .. })), "{refused:?}");
+        assert!(matches!(refused, Err(ProposeError::NoDiskSpace { .. })), "{refused:?}");
         world.platters[&1].make_room();
         world.pass(Duration::from_secs(1)).await;
         world.verify(&[1]).await;
@@ -260,7 +263,7 @@ async fn a_voter_without_room_tells_observers_what_was_committed() {
     let observer = Observer::new(CLUSTER, Ledger::new(&world.oracle));
     let answer = leader.handle(observer.request(1_000, Duration::ZERO)).await;
     // It may know of no leader by now, and what it brings is taken all the same.
-    let _ = observer.take(&answer);
+    let _ = observer.apply_response(&answer);
     assert!(!observer.read(Ledger::words).is_empty());
 }
 
@@ -276,8 +279,8 @@ async fn a_follower_without_room_leaves_observers_to_the_others() {
     world.pass(Duration::from_millis(100)).await;
     let observer = Observer::new(CLUSTER, Ledger::new(&world.oracle));
     let answer = world.node(full).handle(observer.request(1_000, Duration::ZERO)).await;
-    let taken = observer.take(&answer);
-    assert!(matches!(taken, Err(ObserveError::Refused(_))), "{taken:?}");
+    let taken = observer.apply_response(&answer);
+    assert!(matches!(taken, Err(ObserveError::Rejected(_))), "{taken:?}");
 }
 
 /// Waits for another leader than this one.
@@ -297,7 +300,7 @@ async fn a_leader_without_room_gives_way_and_follows_when_there_is_some() {
         world.say().await;
         world.platters[&old].fill();
         let refused = leader.propose(command(leader.read(Ledger::len), "late")).await;
-        assert!(matches!(refused, Err(ProposeError::WaitsForRoom { .. })), "{refused:?}");
+        assert!(matches!(refused, Err(ProposeError::WaitsForDiskSpace { .. })), "{refused:?}");
         somebody_else_leads(&world, old).await;
         // More than is kept for who comes back.
         for _ in 0..60 {

@@ -173,7 +173,7 @@ async fn a_voter_that_lost_its_directory_has_no_say_until_it_is_added_again() {
         assert!(world.node(others[1]).is_empty());
         world.start(leader).await;
         world.verify(&[leader, others[0]]).await;
-        let refused = world.leader().await.1.status().members[&others[1]].refused.clone().unwrap();
+        let refused = world.leader().await.1.status().members[&others[1]].last_error.clone().unwrap();
         assert!(refused.contains("it lost its directory"), "{refused}");
         world.must(async |leader| leader.remove(others[1]).await).await;
         world.founders.remove(&others[1]);
@@ -236,7 +236,7 @@ async fn whoever_is_not_who_was_named_is_not_added() {
     let (id, leader) = world.leader().await;
     let other = if id == 1 { 2 } else { 1 };
     let known = leader.add_learner(other, "elsewhere:1", None).await;
-    assert_eq!(known, Err(MembershipError::Known { id: other, address: address(other) }));
+    assert_eq!(known, Err(MembershipError::AlreadyVoter { id: other, address: address(other) }));
     let absent = leader.add_learner(4, &address(4), None).await.unwrap_err();
     assert!(absent.to_string().contains("node 4 is off"), "{absent}");
     assert_eq!(leader.promote(4).await, Err(MembershipError::Unknown { id: 4 }));
@@ -440,7 +440,7 @@ async fn an_observer_turns_away_from_a_voter_that_was_taken_out_and_believes_the
     let observer = Observer::new(CLUSTER, Ledger::new(&world.oracle));
     let pull = async |from: &Quorum<Ledger>| {
         let answer = from.handle(observer.request(1_000, Duration::from_millis(10))).await;
-        observer.take(&answer)
+        observer.apply_response(&answer)
     };
     for _ in 0..3 {
         assert!(matches!(pull(&world.node(gone)).await, Err(ObserveError::NoLeader)));

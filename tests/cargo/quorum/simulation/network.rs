@@ -69,7 +69,7 @@ pub struct Wire {
 }
 
 fn lost() -> CallError {
-    CallError::NoAnswer("lost".to_owned())
+    CallError::NoResponse("lost".to_owned())
 }
 
 async fn deliver(net: Arc<Mutex<Net>>, to: u64, request: Bytes, delay: Duration) -> Result<Bytes, CallError> {

@@ -96,7 +96,7 @@ pub fn command(base: usize, word: &str) -> Command {
 impl Machine for Ledger {
     fn apply(&mut self, at: At, command: Command) -> Reply {
         self.oracle.lock().applied(at, &command.0);
-        if !self.follows() {
+        if !self.has_read_all() {
             return Reply("unknown".to_owned());
         }
         let (base, word) = command.0.split_once(' ').unwrap();
@@ -108,7 +108,7 @@ impl Machine for Ledger {
         Reply(base.to_owned())
     }
 
-    fn follows(&self) -> bool {
+    fn has_read_all(&self) -> bool {
         !self.stuck.load(Ordering::SeqCst)
     }
 

@@ -203,7 +203,7 @@ impl World {
                 let answer = node.handle(request).await;
                 if rng.random_bool(0.9) {
                     // A refusal is of a node that is just dying, a gap of one that is behind.
-                    let _ = asking.take(&answer);
+                    let _ = asking.apply_response(&answer);
                 }
             }
         });

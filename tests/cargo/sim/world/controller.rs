@@ -5,10 +5,10 @@ use std::time::Duration;
 use jackdaw_broker::partition::leader::{Answer, Proposal};
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::isr::{self, IsrChange, IsrError};
-use jackdaw_broker_core::controller::liveness::{Dialed, Due};
+use jackdaw_broker_core::controller::liveness::{Due, ProbeResult};
 use jackdaw_broker_core::controller::log_election::{LogElections, LogEnd, ReplicaState, Report, Settings};
 use jackdaw_broker_core::controller::registration::suspects;
-use jackdaw_broker_core::controller::registration::{self, Application, Beat, RegistrationError};
+use jackdaw_broker_core::controller::registration::{self, Heartbeat, RegistrationError, RegistrationRequest};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::record_versions::READS;
@@ -81,7 +81,7 @@ impl World {
         }
     }
 
-    pub(super) fn register(&mut self, wish: &Application, reported: &[(Uuid, i32)]) -> Result<(), String> {
+    pub(super) fn register(&mut self, wish: &RegistrationRequest, reported: &[(Uuid, i32)]) -> Result<(), String> {
         let presence = self.liveness.presence(self.now, wish.broker);
         let mut wish = wish.clone();
         wish.extras.min_insync_replicas = self.told(wish.extras.min_insync_replicas);
@@ -94,7 +94,12 @@ impl World {
                 // Without lost logs they only note missing disks, and would change the histories of the kept seeds.
                 let removals = if self.loses_logs { removals } else { Vec::new() };
                 removals.into_iter().chain(granted.records).try_for_each(|record| self.commit(record))?;
-                self.liveness.heard(self.now, wish.broker, granted.epoch, Some(wish.incarnation.as_u128() as u64));
+                self.liveness.heartbeat_received(
+                    self.now,
+                    wish.broker,
+                    granted.epoch,
+                    Some(wish.incarnation.as_u128() as u64),
+                );
                 Ok(())
             }
             // It asks again.
@@ -108,19 +113,19 @@ impl World {
         min_isr.filter(|_| self.mistake != Mistake::HidesItsMinimum)
     }
 
-    fn heartbeat(&mut self, beat: &Beat) -> Result<(), String> {
+    fn heartbeat(&mut self, beat: &Heartbeat) -> Result<(), String> {
         let decided =
             registration::heartbeat(self.catalog.image(), &Offline::default(), &Full::default(), beat, DEFAULTS);
         let Ok(verdict) = decided else { return Ok(()) };
         verdict.records.into_iter().try_for_each(|record| self.commit(record))?;
         let incarnation = self.catalog.image().brokers[&beat.broker].registration.incarnation;
-        self.liveness.heard(self.now, beat.broker, beat.epoch, Some(incarnation.as_u128() as u64));
-        self.liveness.missed(self.now, beat.broker, &beat.missed);
+        self.liveness.heartbeat_received(self.now, beat.broker, beat.epoch, Some(incarnation.as_u128() as u64));
+        self.liveness.report_silent(self.now, beat.broker, &beat.missed);
         self.elect_by_logs(beat)
     }
 
     /// The broker reports its logs of the partitions that it knows to have no leader, and the controller elects what is due.
-    fn elect_by_logs(&mut self, beat: &Beat) -> Result<(), String> {
+    fn elect_by_logs(&mut self, beat: &Heartbeat) -> Result<(), String> {
         let (node, image) = (&self.nodes[self.index(beat.broker)], self.catalog.image());
         if !node.up || image.brokers[&node.id].registration.incarnation != node.application().incarnation {
             return Ok(());
@@ -179,7 +184,7 @@ impl World {
         Ok(())
     }
 
-    // who is heard
+    // liveness
 
     pub(super) fn look(&mut self) -> Result<(), String> {
         if self.controller_back > self.now {
@@ -196,13 +201,13 @@ impl World {
     }
 
     fn act(&mut self, due: Due) -> Result<(), String> {
-        for (broker, epoch) in due.dial {
+        for (broker, epoch) in due.connect_probes {
             let wait = self.micros(100..5_000);
-            self.after(wait, Event::Dialed { broker, epoch });
+            self.after(wait, Event::ConnectProbeEnded { broker, epoch });
         }
-        for (broker, epoch) in due.ask {
+        for (broker, epoch) in due.request_probes {
             let wait = self.micros(100..500_000);
-            self.after(wait, Event::Asked { broker, epoch });
+            self.after(wait, Event::RequestProbeEnded { broker, epoch });
         }
         for (broker, epoch) in due.fence {
             if let Some(record) = registration::fence(self.catalog.image(), broker, epoch, DEFAULTS) {
@@ -217,28 +222,28 @@ impl World {
         self.look()
     }
 
-    pub(super) fn dialed(&mut self, broker: i32, epoch: i64) -> Result<(), String> {
-        let found = self.find(broker, Dialed::Taken);
-        let due = self.liveness.dialed(self.now, broker, epoch, found);
+    pub(super) fn connect_probe_ended(&mut self, broker: i32, epoch: i64) -> Result<(), String> {
+        let result = self.find(broker, ProbeResult::Reached);
+        let due = self.liveness.connect_probe_ended(self.now, broker, epoch, result);
         if self.controller_back > self.now { Ok(()) } else { self.act(due) }
     }
 
-    pub(super) fn asked(&mut self, broker: i32, epoch: i64) -> Result<(), String> {
-        let found = self.find(broker, Dialed::Unknown);
-        let due = self.liveness.asked(self.now, broker, epoch, found);
+    pub(super) fn request_probe_ended(&mut self, broker: i32, epoch: i64) -> Result<(), String> {
+        let result = self.find(broker, ProbeResult::Unknown);
+        let due = self.liveness.request_probe_ended(self.now, broker, epoch, result);
         if self.controller_back > self.now { Ok(()) } else { self.act(due) }
     }
 
     /// What becomes of a connection to a broker, which may be `frozen`.
-    fn find(&self, broker: i32, frozen: Dialed) -> Dialed {
+    fn find(&self, broker: i32, frozen: ProbeResult) -> ProbeResult {
         let node = &self.nodes[self.index(broker)];
         match node.up {
             _ if self.cut.contains(&(CONTROLLER, broker)) || self.cut.contains(&(broker, CONTROLLER)) => {
-                Dialed::Unknown
+                ProbeResult::Unknown
             }
-            false => Dialed::Refused,
+            false => ProbeResult::Refused,
             true if node.frozen_until > self.now => frozen,
-            true => Dialed::Taken,
+            true => ProbeResult::Reached,
         }
     }
 }

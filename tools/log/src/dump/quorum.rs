@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use jackdaw_quorum::inspect::{self, Entry, FileKind, Place, Record, What};
+use jackdaw_quorum::inspect::{self, Entry, FileKind, JournalSpan, Record, SpanContent};
 use serde_json::{Value, json};
 
 use super::DumpArgs;
@@ -15,23 +15,23 @@ type Printed = Result<(), DumpError>;
 pub(super) fn dump(kind: FileKind, path: &Path, args: &DumpArgs, printer: &mut Printer) -> Printed {
     let bytes = whole(path)?;
     match kind {
-        FileKind::Journal => inspect::journal(&bytes).into_iter().try_for_each(|place| journal(place, args, printer)),
+        FileKind::Journal => inspect::journal(&bytes).into_iter().try_for_each(|span| journal(span, args, printer)),
         FileKind::Snapshot => snapshot(&bytes, args, printer),
         FileKind::Identity => identity(&bytes, printer),
     }
 }
 
-fn journal(at: Place, args: &DumpArgs, printer: &mut Printer) -> Printed {
-    let (start, end) = (at.at as u64, at.end as u64);
-    match at.what {
-        What::Record { sync, record } => self::record((start, sync), record, args, printer),
-        What::Unknown { reason } => printer.damage(Some(start), Some(end), &reason),
-        What::Torn => {
+fn journal(span: JournalSpan, args: &DumpArgs, printer: &mut Printer) -> Printed {
+    let (start, end) = (span.at as u64, span.end as u64);
+    match span.content {
+        SpanContent::Record { sync, record } => self::record((start, sync), record, args, printer),
+        SpanContent::Unknown { reason } => printer.damage(Some(start), Some(end), &reason),
+        SpanContent::Torn => {
             let text =
                 format!("{} bytes of a torn write at byte {start}; the next startup truncates them", end - start);
             printer.entry("torn", json!({"position": start, "end": end}), || text)
         }
-        What::Damaged => printer.damage(Some(start), Some(end), "invalid record, followed by later writes"),
+        SpanContent::Corrupt => printer.damage(Some(start), Some(end), "invalid record, followed by later writes"),
     }
 }
 

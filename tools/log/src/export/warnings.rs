@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use jackdaw_client::escape;
-use jackdaw_quorum::inspect::{Entry, FileKind as QuorumFile, Record, What, journal, snapshot};
+use jackdaw_quorum::inspect::{Entry, FileKind as QuorumFile, Record, SpanContent, journal, snapshot};
 use jackdaw_storage::inspect::{FileKind, directory_meta, snapshot_producers};
 
 use super::{Destination, ExportError, Topics, directory};
@@ -161,8 +161,9 @@ fn brokers(quorum: &Path) -> Result<BTreeSet<String>, FileError> {
                 brokers.extend(known.into_iter().flat_map(|known| known.into_iter().map(|(id, _)| id)));
             }
             Some(QuorumFile::Journal) => {
-                for place in journal(&bytes()?) {
-                    if let What::Record { record: Record::Entry { entry: Entry::Command(text), .. }, .. } = place.what
+                for span in journal(&bytes()?) {
+                    if let SpanContent::Record { record: Record::Entry { entry: Entry::Command(text), .. }, .. } =
+                        span.content
                         && let Ok(command) = Command::read(&text)
                     {
                         let came = command.records.iter().filter(|record| record.kind == "broker_registered");

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use jackdaw_quorum::At;
-use jackdaw_quorum::inspect::{self, Entry, FileKind, Identity, Record, What};
+use jackdaw_quorum::inspect::{self, Entry, FileKind, Identity, Record, SpanContent};
 use jackdaw_storage::inspect::directory_meta;
 
 use super::directory::FOREIGN;
@@ -77,22 +77,22 @@ pub(super) fn verify(root: &Path, dir: &Path, report: &mut Report) -> Result<(),
 }
 
 fn journal(path: &Path, bytes: &[u8], replay: &mut Replay, report: &mut Report) {
-    for place in inspect::journal(bytes) {
-        let (kind, what) = match place.what {
-            What::Record { record, .. } => match replay.take(record) {
+    for span in inspect::journal(bytes) {
+        let (kind, what) = match span.content {
+            SpanContent::Record { record, .. } => match replay.take(record) {
                 Ok(()) => continue,
                 Err(reason) => (Kind::Damage, reason),
             },
-            What::Unknown { reason } => (Kind::Damage, format!("cannot decode a record: {reason}")),
-            What::Damaged => (
+            SpanContent::Unknown { reason } => (Kind::Damage, format!("cannot decode a record: {reason}")),
+            SpanContent::Corrupt => (
                 Kind::Damage,
-                format!("{} bytes are not a valid record, and later writes follow them", place.end - place.at),
+                format!("{} bytes are not a valid record, and later writes follow them", span.end - span.at),
             ),
-            What::Torn => {
-                (Kind::Note, format!("{} bytes of a torn write; the next startup truncates them", place.end - place.at))
+            SpanContent::Torn => {
+                (Kind::Note, format!("{} bytes of a torn write; the next startup truncates them", span.end - span.at))
             }
         };
-        report.findings.push(Finding { kind, file: path.to_path_buf(), position: Some(place.at as u64), what });
+        report.findings.push(Finding { kind, file: path.to_path_buf(), position: Some(span.at as u64), what });
     }
 }
 

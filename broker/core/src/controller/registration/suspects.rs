@@ -1,7 +1,8 @@
-//! Suspect replicas: those that may have lost acknowledged records. When their broker registers, they leave the ISR and the ELR. Pure.
+//! Suspect replicas: those that may have lost acknowledged records. When their broker registers, they leave the ISR and
+//! the ELR. Pure.
 //!
-//! A broker reports the replicas whose logs it found missing or incomplete. After an unclean shutdown, the replicas of topics
-//! with `write.caching=true` are suspect too, and so are all replicas on an older copy of the broker's disks.
+//! A broker reports the replicas whose logs it found missing or incomplete. After an unclean shutdown, the replicas of
+//! topics with `write.caching=true` are suspect too, and so are all replicas on an older copy of the broker's disks.
 //!
 //! If a broker returns without a disk, that disk may only be unmounted, so no election compares logs without it. The
 //! last known ELR records such brokers. While a replica is eligible, it lists the brokers that returned without a disk,
@@ -18,9 +19,10 @@ use crate::metadata::eligibility::{may_lead_at_once, unconfirmed_min_isr};
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, PartitionState, Record};
 
-use super::Application;
+use super::RegistrationRequest;
 
-/// The most replicas that one registration reports, and that one command changes. A broker with more repeats its registration.
+/// The most replicas that one registration reports, and that one command changes. A broker with more repeats its
+/// registration.
 pub const REPORTED_AT_ONCE: usize = 10_000;
 /// The first generation of metadata records in which brokers report their logs for a comparison.
 const COMPARES_SINCE: u16 = 5;
@@ -30,8 +32,9 @@ pub fn is_counted_on(partition: &PartitionImage, broker: i32) -> bool {
     partition.replicas.len() > 1 && (partition.isr.contains(&broker) || partition.elr().contains(&broker))
 }
 
-/// Whether a replica that is not eligible may still have committed records that the others lack, because it is suspended or
-/// has returned without its disk. The last known ELR lists these replicas while one is eligible, and otherwise all others.
+/// Whether a replica that is not eligible may still have committed records that the others lack, because it is
+/// suspended or has returned without its disk. The last known ELR lists these replicas while one is eligible, and
+/// otherwise all others.
 pub fn may_have_more(partition: &PartitionImage, replica: i32) -> bool {
     let has_eligible = !partition.isr.is_empty() || !partition.elr().is_empty();
     partition.last_known_elr().contains(&replica) == has_eligible
@@ -44,40 +47,40 @@ pub fn awaited_by(partition: &PartitionImage, broker: i32) -> impl Iterator<Item
     partition.replicas.iter().copied().filter(move |replica| *replica != broker && is_awaited(*replica))
 }
 
-/// The records that remove the suspect replicas of a registering broker from the ISR and the ELR, and note its missing disks.
-/// They precede the records of its registration, and every release can apply them. If there are [`REPORTED_AT_ONCE`], the caller
-/// commits them alone, and calls this again.
+/// The records that remove the suspect replicas of a registering broker from the ISR and the ELR, and note its missing
+/// disks. They precede the records of its registration, and every release can apply them. If there are
+/// [`REPORTED_AT_ONCE`], the caller commits them alone, and calls this again.
 pub fn removals(
     image: &Image,
-    application: &Application,
+    request: &RegistrationRequest,
     reported: &[(Uuid, i32)],
     defaults: ElectionDefaults,
 ) -> Vec<Record> {
-    let broker = application.broker;
+    let broker = request.broker;
     let Some(known) = image.brokers.get(&broker).map(|known| &known.registration) else { return Vec::new() };
-    let defaults = least(image, defaults).with_min_isr(application.extras.min_insync_replicas);
+    let defaults = least(image, defaults).with_min_isr(request.extras.min_insync_replicas);
     // If the broker has none of its former disks, the registration record itself removes all its replicas from the ISR
     // and the ELR. The operator may still have those disks, so they are recorded as missing, which prevents an
     // automatic election.
     let is_former = |dir: &Uuid| known.dirs.contains(&dir.to_string());
-    let kept_disks = application.dirs.iter().filter(|dir| is_former(dir)).count();
+    let kept_disks = request.dirs.iter().filter(|dir| is_former(dir)).count();
     let lacks_disk = kept_disks < known.dirs.len();
     if lacks_disk && kept_disks == 0 {
         return missing_disk_records(image, broker, defaults, |_, _| true);
     }
     let mut suspects: BTreeSet<(Uuid, i32)> = reported.iter().take(REPORTED_AT_ONCE).copied().collect();
-    let is_restart = known.incarnation != application.incarnation;
-    if is_restart && (0..known.epoch).contains(&application.previous_epoch) {
+    let is_restart = known.incarnation != request.incarnation;
+    if is_restart && (0..known.epoch).contains(&request.previous_epoch) {
         // The clean shutdown marker is from an earlier broker epoch, so the disk is an old copy, such as a restored
         // volume snapshot.
         for topic in image.topics() {
             let counted = (0..).zip(&topic.partitions).filter(|(_, partition)| is_counted_on(partition, broker));
             suspects.extend(counted.map(|(index, _)| (topic.id, index)));
         }
-    } else if is_restart && known.epoch != application.previous_epoch {
-        let by_its_file = known.write_caching || application.extras.write_caching;
+    } else if is_restart && known.epoch != request.previous_epoch {
+        let is_static_caching = known.write_caching || request.extras.write_caching;
         let reads = |replica: &i32| match *replica == broker {
-            true => Some(application.extras.reads),
+            true => Some(request.extras.reads),
             false => image.brokers.get(replica).map(|other| other.registration.reads),
         };
         // The registration record removes every replica except the last eligible one. That one is suspect only if no
@@ -90,7 +93,7 @@ pub fn removals(
         // is removed here first.
         let would_be_listed =
             |partition: &PartitionImage| partition.elr().contains(&broker) && has_other_eligible(partition, broker);
-        for topic in image.topics().filter(|topic| is_cached(image, topic, broker, by_its_file)) {
+        for topic in image.topics().filter(|topic| is_cached(image, topic, broker, is_static_caching)) {
             let selected = (0..).zip(&topic.partitions).filter(|(_, it)| is_suspect(it) || would_be_listed(it));
             suspects.extend(selected.map(|(index, _)| (topic.id, index)));
         }

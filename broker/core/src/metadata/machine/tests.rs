@@ -35,12 +35,12 @@ fn a_command_of_which_one_record_does_not_fit_changes_nothing() {
 fn what_a_later_release_wrote_stops_the_node_instead_of_being_passed_over() {
     let mut machine = MetadataMachine::new(Arc::default());
     let later = Command(r#"{"v":0,"base":0,"records":[{"type":"acl_created","v":0}]}"#.to_owned());
-    assert!(machine.follows());
+    assert!(machine.has_read_all());
     assert!(matches!(result_of(&machine.apply(At::default(), later)), CommandResult::Refused(_)));
     assert!(matches!(apply(&mut machine, 0, &[created(1)]), CommandResult::Refused(_)));
-    assert!(!machine.follows(), "a snapshot of it would say that it had applied this");
+    assert!(!machine.has_read_all(), "a snapshot of it would say that it had applied this");
     machine.restore(&MetadataMachine::new(Arc::default()).snapshot()()).unwrap();
-    assert!(machine.follows());
+    assert!(machine.has_read_all());
 }
 
 #[test]

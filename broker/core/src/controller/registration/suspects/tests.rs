@@ -11,8 +11,8 @@ fn cluster() -> Cluster {
     cluster
 }
 
-fn application(broker: i32) -> Application {
-    Application {
+fn registration_request(broker: i32) -> RegistrationRequest {
+    RegistrationRequest {
         broker,
         cluster_id: String::new(),
         incarnation: Uuid::from_u128(999),
@@ -27,7 +27,7 @@ fn application(broker: i32) -> Application {
 /// Registers the broker after a crash, with partition 0 of each of these topics reported as suspect, and unfences it.
 fn restart(cluster: &mut Cluster, broker: i32, topics: &[&str]) {
     let reported: Vec<_> = topics.iter().map(|name| (cluster.image().topic(name).unwrap().id, 0)).collect();
-    let records = removals(cluster.image(), &application(broker), &reported, DEFAULTS);
+    let records = removals(cluster.image(), &registration_request(broker), &reported, DEFAULTS);
     let own = registration(broker, i64::from(broker));
     records.iter().chain(&registered(broker, own)).for_each(|record| cluster.apply(record));
 }
@@ -72,7 +72,7 @@ fn last_eligible_replica_with_write_caching_is_suspect_after_a_crash() {
     let mut cluster = cluster();
     cluster.configure("t", "write.caching", "true");
     fence_all(&mut cluster);
-    let clean = Application { previous_epoch: 3, ..application(3) };
+    let clean = RegistrationRequest { previous_epoch: 3, ..registration_request(3) };
     assert_eq!(removals(cluster.image(), &clean, &[], DEFAULTS), []);
     restart(&mut cluster, 3, &[]);
     assert_eq!(cluster.partition("t", 0).last_known_elr(), [1, 2, 3]);
@@ -91,7 +91,7 @@ fn repeated_and_unknown_partitions_cause_no_further_record() {
     let cluster = cluster();
     let id = cluster.image().topic("t").unwrap().id;
     let reported = [(id, 0), (id, 0), (id, -1), (id, 7), (Uuid::nil(), 0)];
-    assert_eq!(removals(cluster.image(), &application(1), &reported, DEFAULTS).len(), 1);
+    assert_eq!(removals(cluster.image(), &registration_request(1), &reported, DEFAULTS).len(), 1);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn replaced_disk_needs_no_record_before_the_registration() {
     registered(1, own).iter().for_each(|record| cluster.apply(record));
     cluster.isr("t", 0, &[1, 2, 3]);
     let id = cluster.image().topic("t").unwrap().id;
-    assert_eq!(removals(cluster.image(), &application(1), &[(id, 0)], DEFAULTS), []);
+    assert_eq!(removals(cluster.image(), &registration_request(1), &[(id, 0)], DEFAULTS), []);
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn last_eligible_replica_with_write_caching_stays_while_another_runs_an_earlier_
 fn all_replicas_on_an_older_copy_of_the_disk_are_suspect() {
     let mut cluster = cluster();
     fence_all(&mut cluster);
-    let older = Application { previous_epoch: 2, ..application(3) };
+    let older = RegistrationRequest { previous_epoch: 2, ..registration_request(3) };
     removals(cluster.image(), &older, &[], DEFAULTS).iter().for_each(|record| cluster.apply(record));
     assert_eq!(cluster.partition("t", 0).elr(), [2], "[DATA_LOSS]");
 }
@@ -131,8 +131,12 @@ fn restart_with(cluster: &mut Cluster, broker: i32, disks: &[u128], is_suspect: 
     let (epoch, defaults) = (i64::from(broker), DEFAULTS);
     let registration = Registration { dirs: dirs.iter().map(Uuid::to_string).collect(), ..registration(broker, epoch) };
     let reported = is_suspect.then(|| (cluster.image().topic("t").unwrap().id, 0));
-    let mut records =
-        removals(cluster.image(), &Application { dirs, ..application(broker) }, reported.as_slice(), defaults);
+    let mut records = removals(
+        cluster.image(),
+        &RegistrationRequest { dirs, ..registration_request(broker) },
+        reported.as_slice(),
+        defaults,
+    );
     records.push(Record::BrokerRegistered { broker, registration, unclean: true, defaults });
     records.push(Record::BrokerUnfenced { broker, epoch, defaults });
     records.iter().for_each(|record| cluster.apply(record));
@@ -179,7 +183,7 @@ fn logs_are_compared_after_several_eligible_replicas_with_write_caching_have_cra
 fn removals_that_exceed_one_command_are_split() {
     let mut cluster = Cluster::of(2);
     cluster.topic("t", &vec![&[1, 2][..]; REPORTED_AT_ONCE + 1]);
-    let older = Application { previous_epoch: 1, ..application(2) };
+    let older = RegistrationRequest { previous_epoch: 1, ..registration_request(2) };
     let sizes = [(); 3].map(|()| {
         let records = removals(cluster.image(), &older, &[], DEFAULTS);
         records.iter().for_each(|record| cluster.apply(record));
