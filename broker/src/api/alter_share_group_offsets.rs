@@ -1,6 +1,7 @@
 //! AlterShareGroupOffsets, 0: sets the start offsets of a share group without members, and discards the delivery state of those
 //! partitions. A missing group is created. Unlike in Kafka, a positive start offset needs the partition's leader.
 
+use jackdaw_broker_core::group::share::Job;
 use jackdaw_broker_core::metadata::image::TopicImage;
 use jackdaw_broker_core::share::state::UNINITIALIZED_OFFSET;
 use jackdaw_protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestPartition as RequestPartition;
@@ -43,8 +44,8 @@ impl Handler for AlterShareGroupOffsetsRequest {
         if offsets.is_empty() {
             return Reply::Now(AlterShareGroupOffsetsResponse::default().with_responses(topics));
         }
-        let altered =
-            jobs::alter(ctx.broker.clone(), ctx.connection.principal().name.clone(), owned(&self.group_id), offsets);
+        let principal = ctx.connection.principal().name.clone();
+        let altered = jobs::alter(ctx.broker.clone(), principal, owned(&self.group_id), offsets, Job::Alter);
         Reply::later(async move {
             let report = match altered.await {
                 Ok(report) => report,

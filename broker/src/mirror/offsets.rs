@@ -1,10 +1,11 @@
 //! Copies the offsets of a mirror's groups, once a second. Each broker copies those of the groups that it coordinates.
 //!
 //! `Shard::copy_offsets` decides which offsets replace local ones. The copies of one mirror run one at a time, so an
-//! older reading never overwrites a newer one.
+//! older reading never overwrites a newer one. `share_groups` copies the start offsets of share groups.
 
 mod deleted;
 mod holdback;
+mod share_groups;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -41,8 +42,6 @@ const DENIED_INTERVAL: Duration = Duration::from_secs(30);
 /// The time between two searches for offsets that the source has deleted, which visit all local groups.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(5);
 const DENIED: &str = "the principal lacks the Describe permission on this group at the source";
-const SHARE_GROUP: &str = "the state of share groups is not copied, so by default it skips the copied records: before its \
-     members start here, run `jackdaw group reset GROUP TOPIC --share --offset OFFSET`";
 
 /// A mirror topic whose offsets are copied.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -82,6 +81,10 @@ impl Report {
     fn fail(&mut self, group: &str, reason: impl std::fmt::Display) {
         self.error.get_or_insert_with(|| format!("group {group:?}: {reason}"));
     }
+
+    fn fail_partition(&mut self, group: &str, SourceOffset { topic, partition, .. }: &SourceOffset) {
+        self.fail(group, format_args!("{topic}-{partition} has no leader here, or has changed at the source"));
+    }
 }
 
 struct Copier<'a> {
@@ -97,6 +100,7 @@ struct Copier<'a> {
     /// Whether the last copy was incomplete.
     has_failed: bool,
     holdback: Holdback,
+    seen_starts: share_groups::Seen,
 }
 
 /// Runs until it is dropped.
@@ -110,6 +114,7 @@ pub(super) async fn run(broker: &Arc<Broker>, name: &str, source: &Source, mut r
         pruned_at: Duration::ZERO,
         has_failed: false,
         holdback: Holdback::default(),
+        seen_starts: HashMap::new(),
     };
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -282,11 +287,8 @@ impl Copier<'_> {
     ) -> Result<(), SourceError> {
         let (valid, high_watermarks) = self.validate(&groups, targets).await?;
         let (mut writes, now) = (Vec::new(), self.broker.clock.monotonic());
-        for SourceGroup { id, is_share_group, offsets } in groups {
-            if is_share_group {
-                report.skip(&id, SHARE_GROUP);
-                continue;
-            }
+        let (shares, groups): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.is_share_group);
+        for SourceGroup { id, offsets, .. } in groups {
             let offsets = match offsets {
                 Ok(offsets) => offsets,
                 // It was deleted after it was listed.
@@ -315,10 +317,7 @@ impl Copier<'_> {
                 let (topic, partition) = (&offset.topic, offset.partition);
                 let found = valid.get(topic).and_then(|it| Some((it, high_watermarks.get(&(it.id, partition))?)));
                 let Some((target, &high_watermark)) = found else {
-                    report.fail(
-                        &id,
-                        format_args!("{topic}-{partition} has no leader here, or has changed at the source"),
-                    );
+                    report.fail_partition(&id, &offset);
                     continue;
                 };
                 let commit = target.commit(&offset);
@@ -347,6 +346,10 @@ impl Copier<'_> {
                 }
             }
         }
+        let (image, is_failback) = (&self.broker.topics.image(), mirror.failback);
+        let round =
+            share_groups::Round { image, targets: &valid, high_watermarks: &high_watermarks, is_exact, is_failback };
+        self.store_share_groups(&shares, &round, report).await;
         Ok(())
     }
 

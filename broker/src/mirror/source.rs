@@ -28,6 +28,7 @@
 //!   its source id. It replaces a local commit only after the source's offset has changed and passed it, or if that
 //!   commit predates a failback.
 //! - Except in a promotion, an offset advances only when all mirroring topics have the records that preceded its commit.
+//! - A share group's copied start offset is never above the source's. Without one, the group starts at the beginning.
 //! - A copy is deleted only if the group's coordinator at the source lacks it, and the group has not moved here.
 //! - One broker's metadata may be stale without an error. Each reading is compared with a second broker's, and a
 //!   promotion needs a response from every broker that the newest metadata lists.

@@ -16,8 +16,9 @@
 //! # Invariants
 //!
 //! - A partition is assigned only while it is recorded as initialized. A group is deleted only after its state.
-//! - Only AlterShareGroupOffsets, and a leader that lacks offsets which the state covers (`share/state/truncation.rs`),
-//!   replace existing state. Other jobs create it where it is missing, so repeating them is harmless.
+//! - Only AlterShareGroupOffsets, a mirror, and a leader that lacks offsets which the state covers
+//!   (`share/state/truncation.rs`) replace existing state. Other jobs create it where it is missing, so repeating them
+//!   is harmless.
 //! - `share.auto.offset.reset` does not apply to an initialized partition whose state is missing: it starts at offset 0.
 //! - Updates merge in any order: the start offset only rises, and for each offset the higher delivery count wins, then
 //!   the higher state.

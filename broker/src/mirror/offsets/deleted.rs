@@ -92,7 +92,7 @@ impl Copier<'_> {
 
 /// Removes the copies that these groups have at the source, or may have.
 fn retain_missing(copies: &mut Copies, groups: &[SourceGroup]) {
-    for group in groups {
+    for group in groups.iter().filter(|group| !group.is_share_group) {
         let Some(local) = copies.get_mut(&group.id) else { continue };
         match &group.offsets {
             Ok(offsets) => {

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
-    ApiVersionsRequest, DescribeConfigsRequest, FetchRequest, ListGroupsRequest, ListOffsetsRequest, MetadataRequest,
-    OffsetFetchRequest, Request,
+    ApiVersionsRequest, DescribeConfigsRequest, DescribeShareGroupOffsetsRequest, FetchRequest, ListGroupsRequest,
+    ListOffsetsRequest, MetadataRequest, OffsetFetchRequest, Request,
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -27,7 +27,7 @@ const MAX_THROTTLE: Duration = Duration::from_secs(300);
 
 /// A request that a mirror sends to its source.
 pub(crate) trait SourceRequest: Request {
-    /// The versions that a mirror can use. Kafka 2.8 serves the lowest.
+    /// The versions that a mirror can use. Kafka 2.8 serves the lowest, if it has the API.
     const USABLE: RangeInclusive<i16>;
 
     fn throttle_time_ms(response: &Self::Response) -> i32;
@@ -52,6 +52,7 @@ source_requests! {
     OffsetFetchRequest: 7..=8,
     ListGroupsRequest: 4..=5,
     DescribeConfigsRequest: 1..=4,
+    DescribeShareGroupOffsetsRequest: 0..=0,
 }
 
 /// The cluster that all connections of a [`Source`](super::Source) must lead to.

@@ -1,4 +1,4 @@
-//! Reads the groups that one broker of the source coordinates, with their committed offsets.
+//! Reads the groups that one broker of the source coordinates, with their committed offsets or start offsets.
 //!
 //! ListGroups returns each group from its coordinator, so no FindCoordinator is needed. It lists the groups that the
 //! principal may describe; with Describe on the cluster it also lists the others, whose OffsetFetch is then denied.
@@ -7,10 +7,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
+use jackdaw_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use jackdaw_protocol::messages::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup;
 use jackdaw_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
-use jackdaw_protocol::messages::{GroupId, ListGroupsRequest, OffsetFetchRequest, ResponseError, StrBytes};
+use jackdaw_protocol::messages::{
+    DescribeShareGroupOffsetsRequest, GroupId, ListGroupsRequest, OffsetFetchRequest, ResponseError, StrBytes,
+};
 
 use super::{REQUEST_TIMEOUT, SourceConnection, SourceError, topic_name};
 
@@ -44,7 +48,7 @@ impl Stability {
 /// A group of the source.
 pub(crate) struct SourceGroup {
     pub(crate) id: Arc<str>,
-    /// Whether it is a share group, whose state is not read.
+    /// Whether it is a share group, whose offsets are start offsets. One that the source lacks is -1.
     pub(crate) is_share_group: bool,
     /// Its offsets in the wanted topics, or the first error among them.
     pub(crate) offsets: Result<Vec<SourceOffset>, ResponseError>,
@@ -83,6 +87,22 @@ macro_rules! group {
     }};
 }
 
+fn start_offsets<T>(
+    group: &DescribeShareGroupOffsetsResponseGroup,
+    wanted: &HashMap<Arc<str>, T>,
+) -> Result<Vec<SourceOffset>, ResponseError> {
+    let (mut offsets, mut error) = (Vec::new(), ResponseError::try_from_code(group.error_code));
+    for topic in &group.topics {
+        let Some((name, _)) = wanted.get_key_value(topic.topic_name.as_str()) else { continue };
+        for found in &topic.partitions {
+            error = error.or(ResponseError::try_from_code(found.error_code));
+            let (topic, partition, offset) = (name.clone(), found.partition_index, found.start_offset);
+            offsets.push(SourceOffset { topic, partition, offset, leader_epoch: -1, metadata: Arc::default() });
+        }
+    }
+    error.map_or(Ok(offsets), Err)
+}
+
 impl SourceConnection {
     /// The groups that `is_wanted` selects, with their offsets in the keys of `topics`.
     pub(crate) async fn groups<T: Sync>(
@@ -93,17 +113,35 @@ impl SourceConnection {
     ) -> Result<Vec<SourceGroup>, SourceError> {
         let listed = self.call(&ListGroupsRequest::default()).await?;
         SourceError::check("ListGroups", listed.error_code)?;
-        let (mut groups, mut ids) = (Vec::new(), Vec::new());
+        let (mut share_ids, mut ids) = (Vec::new(), Vec::new());
         for group in listed.groups.into_iter().filter(|group| is_wanted(&group.group_id)) {
-            if group.protocol_type.as_str() == SHARE_PROTOCOL {
-                let id = group.group_id.as_str().into();
-                groups.push(SourceGroup { id, is_share_group: true, offsets: Ok(Vec::new()) });
-            } else {
-                ids.push(group.group_id);
-            }
+            if group.protocol_type.as_str() == SHARE_PROTOCOL { &mut share_ids } else { &mut ids }.push(group.group_id);
         }
-        groups.extend(self.offsets_of(&ids, topics, stability).await?);
+        let mut groups = self.offsets_of(&ids, topics, stability).await?;
+        for ids in share_ids.chunks(BATCH) {
+            groups.extend(self.share_groups(ids, topics).await);
+        }
         Ok(groups)
+    }
+
+    /// Reads the start offsets of share groups. A failed request is an error of each, so that the other groups are copied.
+    async fn share_groups<T: Sync>(&self, ids: &[GroupId], topics: &HashMap<Arc<str>, T>) -> Vec<SourceGroup> {
+        let requested =
+            |id: &GroupId| DescribeShareGroupOffsetsRequestGroup::default().with_group_id(id.clone()).with_topics(None);
+        let request = DescribeShareGroupOffsetsRequest::default().with_groups(ids.iter().map(requested).collect());
+        let response = self.call(&request).await;
+        let group = |id: &GroupId| {
+            let offsets = match &response {
+                Ok(response) => match response.groups.iter().find(|group| group.group_id == *id) {
+                    Some(group) => start_offsets(group, topics),
+                    None => Err(ResponseError::UnknownServerError),
+                },
+                Err(SourceError::Unsupported { .. }) => Err(ResponseError::UnsupportedVersion),
+                Err(_) => Err(ResponseError::NetworkException),
+            };
+            SourceGroup { id: id.as_str().into(), is_share_group: true, offsets }
+        };
+        ids.iter().map(group).collect()
     }
 
     /// Those of the named groups that the principal may not describe. Any broker reports that, not only the coordinator.

@@ -64,12 +64,13 @@ pub(crate) async fn initialize(broker: Arc<Broker>, group: GroupId, token: Token
     }
 }
 
-/// AlterShareGroupOffsets.
+/// Replaces start offsets. `job` is [`Job::Alter`] for AlterShareGroupOffsets, and [`Job::Copy`] for a mirror.
 pub(crate) async fn alter(
     broker: Arc<Broker>,
     principal: String,
     group: GroupId,
     offsets: StartOffsets,
+    job: fn(Assignment) -> Job,
 ) -> Result<Report, GroupError> {
     // Only a positive start offset finishes records.
     let positive: Vec<_> = offsets.iter().filter(|(_, offset)| **offset > 0).map(|(id, _)| *id).collect();
@@ -87,7 +88,7 @@ pub(crate) async fn alter(
     if resets.is_empty() {
         return Ok(Report { leaderless, ..Report::default() });
     }
-    let report = run_detached(broker, principal, group, Job::Alter(partitions), resets).await?;
+    let report = run_detached(broker, principal, group, job(partitions), resets).await?;
     Ok(Report { leaderless, ..report })
 }
 
@@ -166,6 +167,7 @@ async fn run(
     });
     for (key, result) in results.await {
         match result {
+            Ok(()) if matches!(job, Job::Copy(_)) => {}
             Ok(()) => outcome.initialized.entry(key.topic_id).or_default().extend([key.partition]),
             Err(error) => drop(report.failures.insert((key.topic_id, key.partition), error)),
         }
@@ -181,7 +183,7 @@ async fn stored_epochs(
     group: &GroupId,
     job: &Job,
 ) -> BTreeMap<(Uuid, i32), Result<i32, StateError>> {
-    let Job::Alter(partitions) = job else { return BTreeMap::new() };
+    let (Job::Alter(partitions) | Job::Copy(partitions)) = job else { return BTreeMap::new() };
     let read = call_each(keys(group, partitions), |key| async move { call(broker, &key, Command::Summary).await });
     let summaries = read.await.into_iter();
     summaries.map(|(key, state)| ((key.topic_id, key.partition), state.map(|state| state.state_epoch))).collect()

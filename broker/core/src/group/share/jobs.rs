@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::partitions::{StatePartitions, add};
+use super::partitions::{StatePartitions, add, subtract};
 use super::{ShareGroup, records};
 use crate::group::assignors::Assignment;
 use crate::group::modern::Context;
@@ -20,13 +20,16 @@ const BACKOFF_MS: u64 = 500;
 /// How often an active group checks that its initialized partitions still have state.
 const VERIFY_INTERVAL_MS: i64 = 10 * 60 * 1000;
 
-/// What a job is for. All but the first need a group without members.
+/// What a job is for. All but `Initialize` and `Copy` need a group without members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Job {
     /// Creates the missing state of the subscribed partitions.
     Initialize,
     /// Replaces the state of these partitions. Creates the group if it is missing.
     Alter(Assignment),
+    /// Like `Alter`, for a mirror, but members keep their initialized partitions. The others stay initializing, which marks
+    /// their state as a copy until a member or a reset initializes them.
+    Copy(Assignment),
     /// Deletes the state of these topics.
     DeleteTopics(BTreeSet<Uuid>),
     /// Deletes all state of the group.
@@ -125,7 +128,7 @@ impl ShareGroup {
     }
 
     pub(super) fn begin_job(&mut self, token: Token, job: &Job, cx: &mut Context) -> Result<JobPlan, GroupError> {
-        if *job != Job::Initialize && !self.members.is_empty() {
+        if !matches!(job, Job::Initialize | Job::Copy(_)) && !self.members.is_empty() {
             return Err(GroupError::NonEmptyGroup);
         }
         if self.jobs.running.is_some_and(|running| running != token) {
@@ -135,13 +138,16 @@ impl ShareGroup {
         let (mut partitions, mut initialize) = (self.partitions.clone(), Assignment::new());
         match job {
             Job::Initialize => initialize = partitions.missing(self.topics.partition_counts()),
-            Job::Alter(altered) => initialize.clone_from(altered),
+            Job::Alter(altered) | Job::Copy(altered) => initialize.clone_from(altered),
             Job::DeleteTopics(topics) => topics.iter().for_each(|topic| partitions.begin_deleting(*topic)),
             Job::DeleteAll => partitions.all().into_keys().for_each(|topic| partitions.begin_deleting(topic)),
         }
+        if !self.members.is_empty() {
+            subtract(&mut initialize, &partitions.initialized);
+        }
         partitions.begin_initializing(&initialize);
         // Altered state needs a new state epoch, and a new group needs a record.
-        self.store(partitions, matches!(job, Job::Alter(_)), cx)?;
+        self.store(partitions, matches!(job, Job::Alter(_) | Job::Copy(_)), cx)?;
         if *job == Job::Initialize && self.jobs.is_verification_due(cx.now_ms()) {
             add(&mut initialize, &self.partitions.initialized);
             // The state of a soft-deleted topic cannot be read.

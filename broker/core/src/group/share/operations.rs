@@ -28,7 +28,7 @@ impl Shard {
         job: &Job,
         step: &mut Step,
     ) -> Result<JobPlan, GroupError> {
-        let creates = matches!(job, Job::Alter(_));
+        let creates = matches!(job, Job::Alter(_) | Job::Copy(_));
         self.update(group, creates, step, |group: &mut ShareGroup, cx| group.begin_job(token, job, cx))
     }
 

@@ -82,7 +82,7 @@ pub(super) fn add(set: &mut Assignment, more: &Assignment) {
     }
 }
 
-fn subtract(set: &mut Assignment, less: &Assignment) {
+pub(super) fn subtract(set: &mut Assignment, less: &Assignment) {
     set.retain(|topic, partitions| {
         if let Some(less) = less.get(topic) {
             partitions.retain(|partition| !less.contains(partition));
