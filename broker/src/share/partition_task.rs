@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
-use jackdaw_broker_core::config::group::ShareOffsetReset;
+use jackdaw_broker_core::config::group::{SHARE_OFFSET_RESET, ShareOffsetReset};
+use jackdaw_broker_core::controller::restore::predates_restore;
 use jackdaw_broker_core::share::partition::{SharePartition, Update};
 use jackdaw_broker_core::share::state::{DeliveryState, StateError, StateWrite};
 use tokio::time::sleep;
@@ -86,7 +87,9 @@ impl Task {
         let mut stored = share::state::read(&self.broker, key, leader_epoch, Some(history)).await?;
         let settings = self.settings();
         if stored.start_offset < 0 {
-            stored.start_offset = self.reset_offset(settings.config.auto_offset_reset).await?;
+            let reset =
+                if self.may_have_lost_state() { ShareOffsetReset::Earliest } else { settings.config.auto_offset_reset };
+            stored.start_offset = self.reset_offset(reset).await?;
             // Stored before any delivery: the next leader would choose a later offset, and skip records.
             let update = Update { start_offset: stored.start_offset, delivery_complete_count: 0, batches: Vec::new() };
             self.write(stored.state_epoch, update).await?;
@@ -94,6 +97,15 @@ impl Task {
         let state = SharePartition::new(stored.start_offset, &stored.batches, &settings.limits);
         self.led.activate(self.partition.clone(), state, &settings);
         Ok(stored.state_epoch)
+    }
+
+    /// A bucket does not name the share groups, so after a restore any group may have a backlog, unless its settings say
+    /// where it starts.
+    fn may_have_lost_state(&self) -> bool {
+        let image = self.broker.topics.image();
+        self.broker.config().share_groups.replay_restored_topics
+            && predates_restore(self.led.leader_epoch)
+            && image.group_configs.get(&*self.led.key.group).is_none_or(|it| !it.contains_key(SHARE_OFFSET_RESET))
     }
 
     async fn reset_offset(&self, reset: ShareOffsetReset) -> Result<i64, StateError> {

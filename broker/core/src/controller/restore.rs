@@ -162,6 +162,11 @@ impl<'a> Restore<'a> {
     }
 }
 
+/// Whether a partition of a restored cluster is older than the restore, which has raised its leader epoch.
+pub fn predates_restore(leader_epoch: i32) -> bool {
+    leader_epoch >= LEADER_EPOCH_MARGIN
+}
+
 /// The replicas that remain when a reassignment in progress ends.
 fn target_replicas(partition: &PartitionImage) -> Vec<i32> {
     partition.replicas.iter().copied().filter(|replica| !partition.removing().contains(replica)).collect()

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::restore::{
-    committed, end_offset, jackdaw, options, restore, restored, wait_restorable, wait_served, with_acls,
+    attempt, committed, end_offset, jackdaw, options, restore, restored, wait_restorable, wait_served, with_acls,
 };
 use super::support::{
     Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_tiered, wait_unfenced,
@@ -277,20 +277,31 @@ fn the_doctor_reports_an_unconfirmed_restore_and_acls_without_an_authorizer() {
 }
 
 #[test]
-fn a_restore_names_the_command_with_which_a_share_group_gets_the_restored_records() {
-    let (bucket, note) = (Bucket::new(), "group reset GROUP TOPIC --share --offset beginning");
-    let reset = ["group", "reset", "workers", "orders", "--share", "--offset", "beginning", "--yes"];
+fn a_share_group_gets_the_restored_records_also_after_the_confirmation() {
+    let (bucket, setting) = (Bucket::new(), "group.share.replay.restored.topics");
     let options = || options(&bucket).set("share.coordinator.state.topic.num.partitions", 1);
     let mut old = options().start();
     tiered_topic(&mut old.client(), "orders", 30);
     let summary = wait_restorable(&bucket, "the records", |it| end_offset(it, "orders") >= Some(15));
-    assert!(!summary.to_string().contains(note));
-    jackdaw(&old, &reset);
-    wait_restorable(&bucket, "the note", |it| it.to_string().contains(note));
+    assert!(!summary.to_string().contains(setting));
+    jackdaw(&old, &["group", "reset", "workers", "orders", "--share", "--offset", "beginning", "--yes"]);
+    wait_restorable(&bucket, "share groups", |it| it.to_string().contains("share groups"));
     old.kill();
 
     let (new, _dir) = restored(&bucket, options(), "orders");
-    jackdaw(&new, &reset);
-    let consumed = jackdaw(&new, &["consume", "orders", "--share-group", "workers", "-n", "1"]);
-    assert!(consumed.starts_with("record 0 "), "{consumed}");
+    jackdaw(&new, &["cluster", "confirm-restore", "--yes"]);
+    let consume =
+        |group, topic| attempt(&new, &["consume", topic, "--share-group", group, "-n", "1", "--exit"]).expect(0);
+    let consumed = consume("workers", "orders");
+    assert!(consumed.out.starts_with("record 0 "), "{DATA_LOSS}: {}", consumed.err);
+    assert!(!consumed.err.contains("starts at the end"), "{}", consumed.err);
+
+    // Kafka's default applies with a group's own setting, in a new topic, and once the operator has ended the replay.
+    jackdaw(&new, &["config", "set", "share.auto.offset.reset=latest", "--group", "tuned"]);
+    assert_eq!(consume("tuned", "orders").out, "");
+    requests::create_topic(&mut new.client(), "later", 1);
+    fill(&mut new.client(), "later", 0, 0..3);
+    assert_eq!(consume("workers", "later").out, "");
+    jackdaw(&new, &["config", "unset", setting, "--all-brokers"]);
+    assert_eq!(consume("new", "orders").out, "");
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_client::share::{AcknowledgeType, Delivery, Outcome, ShareConsumer, ShareOptions};
-use jackdaw_client::{Client, ClientError, LATEST, READ_UNCOMMITTED, RESOURCE_GROUP, Topic, escape};
+use jackdaw_client::{Client, ClientError, LATEST, READ_UNCOMMITTED, RESOURCE_BROKER, RESOURCE_GROUP, Topic, escape};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::stop::Stop;
@@ -14,6 +14,8 @@ use tokio::time::Instant;
 use super::sink::{Origin, Sink};
 
 const AUTO_OFFSET_RESET: &str = "share.auto.offset.reset";
+/// With this cluster-wide setting, the default is the beginning of a restored topic.
+const REPLAY_RESTORED: &str = "group.share.replay.restored.topics";
 /// With `--exit`, the command ends when no record has been available for this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an error is retried before it is reported.
@@ -91,8 +93,12 @@ async fn prepare(
 
 /// False also if the principal may not describe the group's configs.
 async fn starts_at_end(client: &Client, group: &str) -> bool {
-    let configs = client.configs(RESOURCE_GROUP, group, Some(&[AUTO_OFFSET_RESET])).await.unwrap_or_default();
-    configs.iter().any(|config| config.name.as_str() == AUTO_OFFSET_RESET && config.value.as_deref() == Some("latest"))
+    let has = async |kind, resource: &str, name: &str, value: &str| {
+        let configs = client.configs(kind, resource, Some(&[name])).await.unwrap_or_default();
+        configs.iter().any(|config| config.name.as_str() == name && config.value.as_deref() == Some(value))
+    };
+    has(RESOURCE_GROUP, group, AUTO_OFFSET_RESET, "latest").await
+        && !has(RESOURCE_BROKER, "", REPLAY_RESTORED, "true").await
 }
 
 /// Fails if printed records could not be acknowledged.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jackdaw_broker_core::config::group::{SHARE_OFFSET_RESET, SHARE_REPLAY_RESTORED};
 use jackdaw_broker_core::config::remote::{DELETION_HOLD, HOLD_NOT_STARTED};
 use jackdaw_broker_core::config::saved::{self, Difference, SavedSettings};
 use jackdaw_broker_core::config::{Config, authorization, schemas};
@@ -120,10 +121,13 @@ impl Contents {
         (0..).take(partitions).filter(|partition| !self.offsets.contains_key(partition)).collect()
     }
 
-    /// The record with the hold on deletions, and with whether nodes may start without an authorizer.
+    /// The record with the hold on deletions, the start of share groups, and whether nodes may start without an authorizer.
     fn safeguards(&self, may_be_open: bool) -> Record {
         let mut configs = Configs::clone(&self.checkpoint.image.cluster_configs);
         configs.insert(DELETION_HOLD.to_owned(), HOLD_NOT_STARTED.to_string());
+        if self.checkpoint.image.topic(SHARE_GROUP_STATE).is_some() {
+            configs.insert(SHARE_REPLAY_RESTORED.to_owned(), true.to_string());
+        }
         if may_be_open {
             configs.remove(authorization::REQUIRED);
         } else if self.needs_authorizer {
@@ -259,8 +263,10 @@ impl Contents {
             );
         }
         if image.topic(SHARE_GROUP_STATE).is_some() {
-            self.notes.push("share groups are not restored, and by default skip the restored records: before their members start, run \
-                 `jackdaw group reset GROUP TOPIC --share --offset beginning`".to_owned());
+            self.notes.push(format!(
+                "the bucket has no share groups, so old and new ones start at the beginning of the restored topics, unless they set \
+                 {SHARE_OFFSET_RESET}. When all old ones have run, `jackdaw config unset {SHARE_REPLAY_RESTORED} --all-brokers` ends that"
+            ));
         }
         let deleted: BTreeSet<&str> = deleted_topics::all(image).map(|(_, topic)| &*topic.name).collect();
         if !deleted.is_empty() {

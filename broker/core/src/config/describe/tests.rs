@@ -103,6 +103,7 @@ const OWN: &[&str] = &[
     "remote.log.sweep.grace.ms",
     "remote.log.upload.buffer.bytes",
     "log.deletion.hold.until.ms",
+    "group.share.replay.restored.topics",
     "authorizer.required",
     "org.apache.kafka.sasl.oauthbearer.allowed.urls",
     "log.remote.backup.enable",

@@ -154,6 +154,7 @@ pub struct ShareGroupSettings {
     pub max_size: usize,
     pub max_share_sessions: usize,
     pub initialize_retry_interval_ms: i32,
+    pub replay_restored_topics: bool,
     /// `errors.deadletterqueue.auto.create.topics.enable`
     pub dead_letter_auto_create_topics: bool,
     /// `errors.deadletterqueue.topic.name.prefix`; an empty prefix allows every name.
@@ -191,6 +192,7 @@ impl ShareGroupSettings {
             max_size: v.size("group.share.max.size"),
             max_share_sessions: v.size("group.share.max.share.sessions"),
             initialize_retry_interval_ms: v.int("group.share.initialize.retry.interval.ms"),
+            replay_restored_topics: v.flag(super::SHARE_REPLAY_RESTORED),
             dead_letter_auto_create_topics: v.flag("errors.deadletterqueue.auto.create.topics.enable"),
             dead_letter_topic_prefix: v.text("errors.deadletterqueue.topic.name.prefix").unwrap_or_default(),
         }
@@ -199,7 +201,7 @@ impl ShareGroupSettings {
     /// The effective settings of a group with these overrides.
     pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> ShareGroupConfig {
         let delivery_count_limit = self.delivery_count_limit.of(overrides, "share.delivery.count.limit");
-        let auto_offset_reset = text(overrides, "share.auto.offset.reset").and_then(ShareOffsetReset::parse);
+        let auto_offset_reset = text(overrides, super::SHARE_OFFSET_RESET).and_then(ShareOffsetReset::parse);
         let dead_letter_topic = text(overrides, super::DEAD_LETTER_TOPIC).filter(|name| !name.is_empty());
         ShareGroupConfig {
             session_timeout_ms: self.session_timeout_ms.of(overrides, "share.session.timeout.ms"),

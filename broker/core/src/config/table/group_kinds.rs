@@ -413,6 +413,17 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(ShareGroups),
     row(
+        "group.share.replay.restored.topics",
+        Boolean,
+        Some("false"),
+        Check::Any,
+        Low,
+        ClusterWide,
+        "Jackdaw only. Share groups without share.auto.offset.reset start at the beginning of restored topics. \
+         `jackdaw cluster restore` sets it if the cluster had share groups.",
+    )
+    .needs(ShareGroups),
+    row(
         "group.share.session.timeout.ms",
         Int,
         Some("45000"),
