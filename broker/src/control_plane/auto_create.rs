@@ -29,7 +29,7 @@ const FAILURE_RETENTION: Duration = Duration::from_secs(60);
 pub(crate) const ENVELOPED_VERSION: i16 = 7;
 
 /// Says in the log why a topic that a client mentioned is not made, once for each topic and reason in a row.
-pub fn tell_not_made(broker: &Broker, topic: &str, why: &dyn std::fmt::Display) {
+pub(crate) fn tell_not_made(broker: &Broker, topic: &str, why: &dyn std::fmt::Display) {
     let what = format!("{topic}: {why}");
     let mut told = broker.creations.told.lock();
     if *told != what {
@@ -39,7 +39,7 @@ pub fn tell_not_made(broker: &Broker, topic: &str, why: &dyn std::fmt::Display) 
 }
 
 /// Leaves it to the active controller to make topics, unless this node is it; whether it did.
-pub fn leave_to_controller(broker: &Arc<Broker>, topics: impl IntoIterator<Item = String>) -> bool {
+pub(crate) fn leave_to_controller(broker: &Arc<Broker>, topics: impl IntoIterator<Item = String>) -> bool {
     let is_elsewhere = !broker.channel.is_active();
     if is_elsewhere {
         request_topics(broker, topics, |name| with_defaults(broker, name), |_| None);
@@ -51,7 +51,7 @@ pub fn leave_to_controller(broker: &Arc<Broker>, topics: impl IntoIterator<Item 
 ///
 /// # Errors
 /// Says that it is being made.
-pub fn check_coordinators_topic(broker: &Arc<Broker>, name: &str) -> Result<(), String> {
+pub(crate) fn check_coordinators_topic(broker: &Arc<Broker>, name: &str) -> Result<(), String> {
     if broker.topics.topic(name).is_some() || !leave_to_controller(broker, [name.to_owned()]) {
         return Ok(());
     }

@@ -218,7 +218,7 @@ fn log_end(broker: &Broker) -> Option<i64> {
 
 /// Records the end offset of an observer's metadata log, from its heartbeat. An observer pulls the metadata, so it is
 /// removed as a learner if it was one.
-pub fn record_observer_end(broker: &Arc<Broker>, id: i32, end: i64) {
+pub(crate) fn record_observer_end(broker: &Arc<Broker>, id: i32, end: i64) {
     let Some(leaders_end) = log_end(broker) else { return };
     let mut observers = broker.members.observers.lock();
     let before = observers.get(&id).copied();
@@ -290,7 +290,7 @@ fn needs_learner_change(votes: Option<bool>, has_controller: bool, awaits_metada
 ///
 /// # Errors
 /// As for [`register`].
-pub fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpochError>, ChangeError> {
+pub(crate) fn unregister(broker: &Arc<Broker>, id: i32) -> Result<Result<(), BrokerEpochError>, ChangeError> {
     let defaults = election_defaults(&broker.config());
     let done = broker.topics.change(|catalog| match registration::unregister(catalog.image(), id, defaults) {
         Ok(records) => (records, Ok(())),
