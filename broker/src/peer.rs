@@ -344,7 +344,7 @@ impl Peer {
         if let (PeerError::Insecure { address, reason }, Some(tls)) = (&why, &config.tls) {
             tls.complain(address, reason);
         }
-        // A timeout has already delayed the next attempt.
+        // After a timeout, no pause is needed, because the timeout itself has delayed the next attempt.
         let pause = match why {
             PeerError::TimedOut { .. } => Duration::ZERO,
             _ => pause,

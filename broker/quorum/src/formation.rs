@@ -32,7 +32,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const QUIET: Duration = Duration::from_secs(2);
 /// How often the reason for waiting is logged again.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);
-/// A poll waits this many election timeouts for responses.
+/// A poll of the other voters waits this many election timeouts for their responses.
 const POLL_TIMEOUTS: u32 = 3;
 
 /// The responses of the other voters, by node id.
@@ -103,7 +103,7 @@ fn decide(
             Ok(hello) => hello,
             Err(error) => return Some(Obstacle::Unreachable { peer, error: error.clone() }),
         };
-        // Entry 0 only lists the founders, and each of them writes it.
+        // Entry 0 does not prove that a quorum exists: it only lists the founders, and each of them writes it.
         let has_history = hello.last.is_some_and(|last| last.index > 0);
         match hello.knows_caller_by {
             Some(known) if known != own => Some(Obstacle::OtherDirectory { peer, known, own }),

@@ -43,7 +43,7 @@ struct Identity {
     /// The generation of the quorum that the log belongs to.
     #[serde(default)]
     generation: Generation,
-    /// A voter has reported a later generation.
+    /// A voter has reported a later generation, so a recovery has replaced this quorum, and startup must fail.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     superseded: bool,
     /// This node forms the quorum alone, and has not added the other founders yet.

@@ -152,7 +152,7 @@ impl Directory {
     pub(crate) fn open(path: &Path) -> io::Result<Directory> {
         if !path.is_dir() {
             path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-            // The metadata includes SCRAM keys and keystore passwords.
+            // Only the owner gets access, because the metadata includes SCRAM keys and keystore passwords.
             DirBuilder::new().mode(0o700).create(path)?;
             sync_directory(path)?;
         }

@@ -315,7 +315,8 @@ impl RaftNetwork<TypeConfig> for MemberClient {
             if (appended.vote, appended.prev) != (vote, prev) {
                 continue;
             }
-            // A response to an earlier heartbeat that matched no entry: openraft does not accept that as progress.
+            // This response is to an earlier heartbeat that matched no entry. It is skipped, because openraft does not
+            // accept an empty match as the progress of a request with entries.
             if appended.last.is_none() && last.is_some() {
                 continue;
             }

@@ -49,7 +49,7 @@ struct State<M> {
     voters: BTreeMap<u64, String>,
     /// The generation of the quorum that the state comes from.
     generation: Generation,
-    /// A voter has reported a later generation.
+    /// A voter has reported a later generation, so a recovery has replaced the quorum that the state comes from.
     is_superseded: bool,
 }
 

@@ -1,12 +1,13 @@
-//! When a voter suspects that the leader has failed.
+//! Decides when a voter suspects that the leader has failed.
 //!
 //! An election makes an overloaded cluster busier, so two rules keep slow nodes from causing one after another:
 //!
 //! - The time by which this voter itself runs late does not count, because heartbeats may be waiting in its sockets.
-//! - A wrong suspicion doubles the timeout for a while. A follower notices one when the same leader resumes its heartbeats. A leader
-//!   notices one when it outlives its lease, and then backs off as the follower of its successor.
+//! - A wrong suspicion doubles the timeout for a while. A follower detects one when the same leader resumes its
+//!   heartbeats. A leader detects one when it is still running after its lease has expired, and then uses the longer
+//!   timeout as the follower of its successor.
 //!
-//! Neither extends a leader's lease, or delays the election after a leader's process has exited.
+//! Neither rule extends a leader's lease, or delays the election after a leader's process has exited.
 
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ const BACKOFF: Duration = Duration::from_secs(60);
 /// The backoff raises the timeout to at most this multiple of the election timeout.
 const MAX_FACTOR: u32 = 4;
 
-/// The time since the leader's last heartbeat.
+/// Tracks the time since the leader's last heartbeat, and the timeout after which this voter suspects the leader.
 pub(crate) struct Silence {
     timeout: Duration,
     times: Mutex<Times>,
@@ -57,7 +58,7 @@ impl Times {
 }
 
 impl Silence {
-    /// `timeout` is the election timeout.
+    /// Creates the tracker of a voter that has received no heartbeat yet. `timeout` is the election timeout.
     pub(crate) fn new(timeout: Duration) -> Silence {
         // An existing leader sends a heartbeat within a fifth of the timeout, so the first election waits that long.
         let times = Times { heartbeat: None, wait_until: now() + timeout / 5, wake_at: None, backoff: None };
