@@ -119,6 +119,7 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let discarded = Some(broker.topics.view().discarded_acks());
     let discarded = discarded.filter(|it| broker.clock.monotonic() < it.last_at + REPORT_PERIOD);
     DescribeNodeResponse::default()
+        .with_field(fields::CLOCK, broker.clock.now_ms())
         .with_nondefault(fields::DISCARDED_ACKS, discarded.map_or(0, |it| it.records))
         .with_field(fields::DEGRADED_DIRS, (!degraded.is_empty()).then(|| Json::of(&degraded)))
         .with_field(fields::RECOVERED_DIRS, (!recovered.is_empty()).then(|| Json::of(&recovered)))

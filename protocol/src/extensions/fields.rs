@@ -152,6 +152,7 @@ tagged_fields! {
         DISCARDED_ACKS: u64 = 16, "The acknowledged records of `acks=1` that were discarded since startup, if some were in the last day.";
         RECOVERED_DIRS: Json = 17, "This broker's log directories that were degraded in the last day (a list of `DegradedDirectory`).";
         FULL_BUDGETS: Json = 18, "The memory budgets that are nearly full (a list of `BudgetReport`).";
+        CLOCK: i64 = 19, "The time by the node's clock, in milliseconds since the epoch.";
     }
     Tags in InitializeShareGroupState Request.topics.partitions, in ReadShareGroupState Request.topics.partitions,
         in ReadShareGroupState Response.results.partitions {

@@ -3,6 +3,7 @@
 mod backups;
 mod balancer;
 mod consumers;
+mod differences;
 mod discarded;
 mod diskless;
 mod facts;
@@ -36,9 +37,11 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("disks", storage::disks, &[Source::Disks]),
     ("retention against free space", storage::retention, &[Source::Disks, Source::Configs, Source::Growth]),
     ("lag against retention", consumers::lag, &[Source::Groups, Source::Configs]),
+    (finding::DEFAULTS_CHECK, differences::retention_defaults, &[Source::Defaults]),
     ("descriptors and connections", machines::limits, &[Source::Stats]),
     ("certificates", machines::certificates, &[Source::Stats]),
     ("versions", machines::versions, &[Source::Stats]),
+    ("clocks", differences::clocks, &[Source::Stats, Source::SelfReports, Source::Clocks]),
     ("client misuse", misuse::findings, &[Source::Clients]),
     ("mirrors", mirrors::findings, &[Source::Mirrors]),
     ("discarded records", discarded::findings, &[Source::Stats, Source::SelfReports]),

@@ -8,8 +8,8 @@ use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, escape, human};
 use jackdaw_protocol::mirror_state::MirrorState;
 use jackdaw_schemas::registry::audit::Audit;
 
-use super::schemas;
 use super::self_reports::{self, SelfReport};
+use super::{differences, schemas};
 use crate::clients::{self, Misused};
 use crate::groups::lag::GroupLag;
 use crate::mirrors::{self, Mirror};
@@ -76,6 +76,7 @@ pub(super) enum Source {
     Stats,
     Configs,
     Budgets,
+    Defaults,
     Growth,
     Groups,
     Clients,
@@ -84,6 +85,7 @@ pub(super) enum Source {
     Balancer,
     Schemas,
     SelfReports,
+    Clocks,
 }
 
 /// Everything that the checks know.
@@ -95,6 +97,8 @@ pub(super) struct Facts {
     pub(super) configs: BTreeMap<String, Values>,
     /// The values of [`BUDGETS`] on each Jackdaw broker.
     pub(super) budgets: BTreeMap<i32, Values>,
+    /// The retention defaults of each active broker, if there are several.
+    pub(super) defaults: BTreeMap<i32, Values>,
     /// The sustained write rate of partitions, in bytes per second.
     pub(super) growth: BTreeMap<Key, f64>,
     pub(super) groups: Vec<GroupLag>,
@@ -216,6 +220,11 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
 
     let is_active = |node: &&Node| node.broker == Some("active");
     let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
+    if active.len() > 1 {
+        facts.defaults = settings::of_brokers(&survey, &active, &differences::keys()).await;
+        facts.add_unknown(Source::Defaults, survey.take_unknown());
+    }
+
     facts.tiering = tiering::gather(&survey, &active, &[]).await;
     let mut unknown = std::mem::take(&mut facts.tiering.unknown);
     unknown.extend(facts.tiering.unknown_checkpoint());
@@ -255,6 +264,7 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
 
     facts.self_reports = self_reports::gather(&survey, &with_stats).await;
     facts.add_unknown(Source::SelfReports, survey.take_unknown());
+    facts.add_unknown(Source::Clocks, differences::unknown_clocks(&facts));
 
     facts.schemas = schemas::gather(&survey, &with_stats).await;
     facts.add_unknown(Source::Schemas, survey.take_unknown());

@@ -9,6 +9,7 @@ use crate::coverage::Loss;
 use crate::survey::{Cause, Unknown};
 
 pub(super) const MEMORY_CHECK: &str = "memory budgets";
+pub(super) const DEFAULTS_CHECK: &str = "retention defaults";
 
 /// The result of all checks.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -84,10 +85,11 @@ pub struct Check {
 }
 
 impl Check {
-    /// Whether it lacked a response or a required permission. Only the memory check needs DESCRIBE_CONFIGS on the cluster,
+    /// Whether it lacked a response or a required permission. Only two checks need DESCRIBE_CONFIGS on the cluster,
     /// which is optional, because monitoring principals of version 0.1.0 do not have it.
     pub fn is_incomplete(&self) -> bool {
-        let counts = |cause| cause == Cause::Unavailable || cause == Cause::Denied && self.name != MEMORY_CHECK;
+        let is_optional = matches!(self.name, MEMORY_CHECK | DEFAULTS_CHECK);
+        let counts = |cause| cause == Cause::Unavailable || cause == Cause::Denied && !is_optional;
         self.unknown.iter().any(|unknown| counts(unknown.cause))
     }
 }

@@ -1,5 +1,5 @@
 //! What brokers report about themselves only for the doctor: failed background tasks, degraded log directories, discarded records of acks=1,
-//! nearly full budgets, and features that are off by default.
+//! nearly full budgets, their clocks, and features that are off by default.
 
 use std::collections::BTreeMap;
 
@@ -10,6 +10,7 @@ use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
 use jackdaw_protocol::task_report::TaskReport;
 
+use super::differences::ClockOffset;
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
 use crate::survey::Survey;
@@ -30,6 +31,7 @@ pub(super) struct SelfReport {
     pub(super) full_budgets: Vec<BudgetReport>,
     pub(super) is_undeletion_off: bool,
     pub(super) is_healing_off: bool,
+    pub(super) clock: Option<ClockOffset>,
 }
 
 impl SelfReport {
@@ -42,6 +44,7 @@ impl SelfReport {
             full_budgets: response.field(fields::FULL_BUDGETS).and_then(|json| json.parse().ok()).unwrap_or_default(),
             is_undeletion_off: response.has_field(fields::UNDELETION_OFF),
             is_healing_off: response.has_field(fields::HEALING_OFF),
+            clock: None,
         }
     }
 }
@@ -49,10 +52,14 @@ impl SelfReport {
 pub(super) async fn gather(survey: &Survey<'_>, brokers: &[i32]) -> BTreeMap<i32, SelfReport> {
     let mut reports = BTreeMap::new();
     let request = DescribeNodeRequest::default().with_max_topics(0).with_field(fields::WANTS_FULL_BUDGETS, ());
-    for (broker, response) in survey.send_to_each(brokers, &request).await {
+    let sent_ms = human::now_ms();
+    let responses = survey.send_to_each(brokers, &request).await;
+    let received_ms = human::now_ms();
+    for (broker, response) in responses {
         let checked = response.and_then(|response| {
             ClientError::check("background tasks", response.error_code, response.error_message.as_deref())?;
-            Ok(SelfReport::of(&response))
+            let clock = response.field(fields::CLOCK).map(|time_ms| ClockOffset::of(time_ms, sent_ms, received_ms));
+            Ok(SelfReport { clock, ..SelfReport::of(&response) })
         });
         match checked {
             Ok(report) => drop(reports.insert(broker, report)),

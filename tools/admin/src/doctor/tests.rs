@@ -8,6 +8,7 @@ use jackdaw_protocol::misuse::AnyMisuse;
 use jackdaw_protocol::store_report::{LOSES_EVERYTHING, PartitionLoss, StoreReport, TopicReport};
 use jackdaw_protocol::task_report::TaskReport;
 
+use super::differences::ClockOffset;
 use super::facts::sustained_rate;
 use super::self_reports::SelfReport;
 use super::*;
@@ -111,6 +112,20 @@ fn losing(facts: &mut Facts, loss_ms: i64) -> &mut TopicReport {
     &mut report(facts).topics[0]
 }
 
+/// Sets the clocks of the first brokers, as a request that took `delay_ms` has read them.
+fn clocks(facts: &mut Facts, times_ms: &[i64], delay_ms: i64) {
+    for (id, time_ms) in (0..).zip(times_ms) {
+        facts.self_reports.entry(id).or_default().clock = Some(ClockOffset::of(*time_ms, 0, delay_ms));
+    }
+}
+
+/// Gives each of the first brokers one default.
+fn defaults(facts: &mut Facts, settings: &[(&str, &str)]) {
+    for (id, (key, value)) in (0..).zip(settings) {
+        facts.defaults.entry(id).or_default().0.insert((*key).to_owned(), (*value).to_owned());
+    }
+}
+
 fn kinds(facts: &Facts) -> Vec<String> {
     examine(facts).findings.into_iter().map(|finding| finding.kind).collect()
 }
@@ -132,6 +147,13 @@ fn each_fault_has_one_finding_whose_command_parses() {
         ("memory-budgets", |facts| {
             stats(facts).total_memory_bytes = Some(GIB / 4);
             facts.budgets.insert(0, Values([("queued.max.request.bytes".to_owned(), "-1".to_owned())].into()));
+        }),
+        ("clocks-differ", |facts| clocks(facts, &[0, 30 * DAY, 0], 10)),
+        ("retention-defaults-differ", |facts| {
+            defaults(facts, &[("log.retention.hours", "7"), ("log.retention.ms", "7")])
+        }),
+        ("retention-defaults-differ", |facts| {
+            defaults(facts, &[("log.cleanup.policy", "delete"), ("log.cleanup.policy", "compact")]);
         }),
         ("mixed-versions", |facts| stats(facts).version = "9".to_owned()),
         ("certificate-expiry", |facts| {
@@ -254,6 +276,30 @@ fn the_loss_is_unknown_with_an_earlier_release_and_not_shown_without_a_store() {
 }
 
 #[test]
+fn the_broker_whose_clock_differs_is_named_whatever_the_clock_of_the_doctor_is() {
+    let found = |times_ms: &[i64], delay_ms| {
+        let mut facts = healthy();
+        clocks(&mut facts, times_ms, delay_ms);
+        Vec::from_iter(examine(&facts).findings.into_iter().map(|finding| finding.summary))
+    };
+    assert!(found(&[DAY, DAY, DAY], 10).is_empty());
+    assert!(found(&[0, 0, 60_000], 60_000).is_empty(), "a slow response is no skew");
+    assert_eq!(found(&[DAY, 0, DAY], 10), ["the clock of broker 1 differs"]);
+    assert_eq!(found(&[-DAY, 0], 10), ["the clock of broker 0 differs"]);
+}
+
+#[test]
+fn equal_retention_defaults_in_other_spellings_are_no_finding() {
+    let mut facts = healthy();
+    defaults(
+        &mut facts,
+        &[("log.retention.hours", "1"), ("log.retention.minutes", "60"), ("log.retention.ms", "3600000")],
+    );
+    defaults(&mut facts, &[("log.cleanup.policy", "compact,delete"), ("log.cleanup.policy", "delete, compact")]);
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
 fn a_large_disk_that_other_files_fill_has_enough_space() {
     let mut facts = healthy();
     (disk(&mut facts).total_bytes, disk(&mut facts).usable_bytes) = (Some(1000 * GIB), Some(50 * GIB));
@@ -357,6 +403,7 @@ fn a_check_without_its_facts_is_unknown() {
             "descriptors and connections",
             "certificates",
             "versions",
+            "clocks",
             "discarded records",
             "deletion hold",
             "ACL enforcement",
