@@ -6,6 +6,7 @@
 //! - `listener`: the listeners. `advertised`: their addresses where none is given.
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
 //! - [`remote`]: tiered storage. `diskless`: diskless topics. `schemas`: the Schema Registry. `protection`: deletion protection.
+//! - [`internal_topics`]: the configs that the coordinators' topics must keep.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 mod advertised;
@@ -22,6 +23,7 @@ mod error;
 pub mod group;
 mod hints;
 mod images;
+pub mod internal_topics;
 mod invalid_value;
 mod listener;
 pub mod load;

@@ -3,11 +3,12 @@
 //! Each releases the command lock once its records are applied. It then waits for their publication and for the logs that
 //! it creates or deletes on this broker, each with a timeout.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use jackdaw_broker_core::config::{Config, TopicConfig};
+use jackdaw_broker_core::config::{Config, TopicConfig, internal_topics};
 use jackdaw_broker_core::controller::deleted_topics::{self, BestCopies, DeletedTopicError};
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::controller::size_rule;
@@ -39,6 +40,7 @@ impl Topics {
     /// Creates topics, each or none of its partitions; results are in the order of `commands`. With `validate_only`
     /// nothing changes. Waits for the disk.
     pub fn create(&self, commands: &[CreateTopic], validate_only: bool) -> Vec<Result<CreatedTopic, CreateTopicError>> {
+        let commands = &*with_required_configs(commands);
         let writer = self.store.join();
         let (config, catalog) = (self.store.config.load_full(), &writer.catalog);
         let mut results =
@@ -364,6 +366,19 @@ fn topic_with_other_logs(image: &Image, record: &Record, node: i32) -> Option<Uu
     }
 }
 
+/// Adds the configs that an internal topic needs, where its creator has omitted them.
+fn with_required_configs(commands: &[CreateTopic]) -> Cow<'_, [CreateTopic]> {
+    let mut completed = Cow::Borrowed(commands);
+    for (index, command) in commands.iter().enumerate() {
+        for (name, value) in internal_topics::required(&command.name) {
+            if command.configs.iter().all(|(given, _)| given != name) {
+                completed.to_mut()[index].configs.push(((*name).to_owned(), Some((*value).to_owned())));
+            }
+        }
+    }
+    completed
+}
+
 /// Checks the settings of a topic about to be made.
 pub(super) fn check_with<'a>(
     config: &'a Config,
@@ -371,6 +386,7 @@ pub(super) fn check_with<'a>(
 ) -> impl Fn(&str, &Configs) -> Result<(), String> + 'a {
     move |topic, configs| {
         jackdaw_broker_core::config::topic::validate_all(topic, configs, config).map_err(|error| error.to_string())?;
+        internal_topics::check_topic(topic, &Configs::new(), configs).map_err(|error| error.to_string())?;
         size_rule::check_topic(catalog.image(), topic, configs).map_err(|conflict| conflict.to_string())
     }
 }

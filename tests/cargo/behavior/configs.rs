@@ -152,6 +152,40 @@ fn the_old_alter_replaces_all_that_was_set() {
 }
 
 #[test]
+fn internal_topics_reject_every_way_to_a_config_that_would_destroy_their_state() {
+    let broker = Broker::start();
+    let mut client = broker.client();
+    for (name, key, required, wrong) in [
+        ("__consumer_offsets", "cleanup.policy", "compact", "delete"),
+        ("__transaction_state", "cleanup.policy", "compact", "compact,delete"),
+        ("__share_group_state", "retention.ms", "-1", "604800000"),
+    ] {
+        let created = client.call(7, &requests::create_request(name, 1, &[(key, wrong)]));
+        assert_eq!(created.topics[0].error_code, INVALID_CONFIG, "{name}");
+        requests::create_topic_with(&mut client, name, 1, &[]);
+
+        let (code, message) = set(&mut client, name, key, wrong);
+        assert!(code == INVALID_CONFIG && message.contains(&format!("needs {key}={required}")), "{code} {message}");
+        assert_eq!(alter(&mut client, TOPIC, name, key, DELETE, None).0, INVALID_CONFIG, "{name}");
+        let resource = alter_configs_request::AlterConfigsResource::default();
+        let replaced = vec![resource.with_resource_type(TOPIC).with_resource_name(text(name))];
+        let response = client.call(2, &AlterConfigsRequest::default().with_resources(replaced));
+        assert_eq!(response.responses[0].error_code, INVALID_CONFIG, "{name}");
+
+        assert_eq!(set(&mut client, name, "segment.ms", "3600000").0, 0, "{name}");
+        let found = topic_config(&mut client, name, key);
+        assert_eq!((value(&found), found.config_source), (required, OF_TOPIC), "{name}");
+    }
+    for (name, key, operation, value) in [
+        ("__consumer_offsets", "cleanup.policy", APPEND, "delete"),
+        ("__share_group_state", "cleanup.policy", SET, "compact"),
+        ("__share_group_state", "retention.bytes", SET, "1000000"),
+    ] {
+        assert_eq!(alter(&mut client, TOPIC, name, key, operation, Some(value)).0, INVALID_CONFIG, "{name} {key}");
+    }
+}
+
+#[test]
 fn an_altered_config_takes_effect_at_once() {
     let (mut client, name) = with_topic("effect");
     let large = Batch::of(["x".repeat(2000)]);

@@ -1,10 +1,10 @@
 //! `deletion.protection.enable`: the requests that a protected topic rejects, from every principal.
 //!
-//! Each broker applies retention with its own defaults, so a change is compared on each registered broker. A broker's file, and
+//! Each leader applies retention with its own defaults, so a change is compared on each registered broker. A broker's file, and
 //! what a mirror copies from its source, are not requests, and are not checked.
 
 use super::alter::Settings;
-use super::{Config, ConfigError, Given, Origin, TopicConfig, Values, schemas, table, topic};
+use super::{Config, ConfigError, Given, Origin, TopicConfig, Values, internal_topics, schemas, table, topic};
 use crate::metadata::image::{Image, TopicImage};
 
 pub const ENABLE: &str = "deletion.protection.enable";
@@ -66,6 +66,7 @@ pub fn check_replacement(topic: &TopicImage, after: &Settings) -> Result<(), Con
 pub fn check_topic(image: &Image, node: &Config, topic: &TopicImage, after: &Settings) -> Result<(), ConfigError> {
     let before = &topic.configs;
     schemas::check_topic(&topic.name, before, after)?;
+    internal_topics::check_topic(&topic.name, before, after)?;
     if !is_enabled(before) {
         return Ok(());
     }
@@ -103,6 +104,12 @@ pub fn check_defaults(image: &Image, node: &Config, broker: Option<i32>, after: 
         }
     }
     Ok(())
+}
+
+/// The topic's configs on a registered broker. Of that broker's file, only the settings that can delete records are known.
+pub fn config_on(image: &Image, broker: i32, topic: &TopicImage) -> Option<TopicConfig> {
+    let file = &image.brokers.get(&broker)?.registration.settings;
+    Some(TopicConfig::read(&topic.configs, &layered(file, &image.cluster_configs, image.broker_configs.get(&broker))))
 }
 
 /// Each broker with its static settings; this node, until a broker has registered.
