@@ -16,8 +16,8 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
+use jackdaw_broker_core::config::{Config, protection};
 use jackdaw_broker_core::metadata::{backups, names};
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
@@ -294,7 +294,7 @@ impl Cleaner {
 
     /// The part of a log that may be compacted now, whether or not it is due.
     fn candidate(&self, log: &Log, now_ms: i64) -> Option<Dirty> {
-        if self.is_held(log, now_ms) {
+        if self.is_held(log, now_ms) || !self.may_compact(log) {
             return None;
         }
         let candidate = if log.topic() == names::CONSUMER_OFFSETS && self.copies_resets() {
@@ -308,6 +308,23 @@ impl Cleaner {
             None
         });
         dirty.inspect(|dirty| forget_if_reset(log, dirty))
+    }
+
+    /// Whether this broker's compact policy may be applied to the log. A follower's own `log.cleanup.policy` must not erase records
+    /// that the leader keeps. The share coordinator needs all updates of a key, whatever policy is stored for its topic.
+    fn may_compact(&self, log: &Log) -> bool {
+        if log.topic() == names::SHARE_GROUP_STATE {
+            return false;
+        }
+        let Some(image) = self.topics.as_ref().map(|topics| topics.image()) else { return true };
+        let inheriting = image.topic(log.topic()).filter(|topic| !topic.configs.contains_key("cleanup.policy"));
+        let Some(topic) = inheriting else { return true };
+        let partition = usize::try_from(log.partition()).ok().and_then(|index| topic.partitions.get(index));
+        partition.is_none_or(|partition| {
+            partition.replicas.len() == 1
+                || partition.leader == self.config.load().node_id
+                || protection::config_on(&image, partition.leader, topic).is_some_and(|config| config.compact)
+        })
     }
 
     /// Whether a restore or a recovery awaits confirmation. Until that hold has an end, it applies only to restored records.

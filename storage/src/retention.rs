@@ -11,7 +11,8 @@
 //! The last two need `cleanup.policy` to name delete. Nothing goes that the high watermark has not passed. The active
 //! segment goes too, if it holds something, all of it is due, and so is everything before it; a new one takes its place.
 //!
-//! On top of Kafka's rules, a [`Hold`] keeps segments that are due, within its caps.
+//! On top of Kafka's rules, a [`Hold`] keeps segments that are due, within its caps. The first rule also covers the active
+//! segment, because it is the only rule that applies to a follower.
 
 pub(crate) mod total;
 
@@ -23,7 +24,8 @@ use crate::config::LogConfig;
 pub struct Hold {
     /// The first offset to keep; `i64::MAX` where nobody holds anything.
     pub keep_from: i64,
-    /// How long past `retention.ms` a segment is kept at most, in ms.
+    /// How long a segment is kept at most, in ms. It counts from the end of `retention.ms`, or from the segment's last write if
+    /// that is later, as with records that have old timestamps.
     pub max_ms: i64,
     /// How many bytes that are due are kept at most.
     pub max_bytes: u64,
@@ -32,6 +34,8 @@ pub struct Hold {
 impl Hold {
     /// Nobody holds anything.
     pub const NONE: Hold = Hold { keep_from: i64::MAX, max_ms: 0, max_bytes: 0 };
+    /// Keeps everything from the log start offset on, whatever the retention settings and the time are.
+    pub const ALL: Hold = Hold { keep_from: i64::MIN, max_ms: i64::MAX, max_bytes: u64::MAX };
 }
 
 /// Why a segment went.
@@ -102,19 +106,21 @@ fn is_near(config: &LogConfig, after: u64, age_ms: i64) -> bool {
         || (config.retention_ms >= 0 && age_ms >= near_ms(config.retention_ms))
 }
 
-/// Decides for the segments `0..count`, the last of which is the active one. `time_ms` answers when a segment's youngest
-/// record was written; it is asked only where that matters, and may have to look at the disk.
+/// Decides for the segments `0..count`, the last of which is the active one. `time_ms` returns a segment's largest timestamp, and
+/// `written_ms` the time of its last write. Both may read the disk, so they are called only where they matter.
 pub(crate) fn plan<E>(
     count: usize,
     facts: impl Fn(usize) -> Facts,
     time_ms: impl Fn(usize) -> Result<i64, E>,
+    written_ms: impl Fn(usize) -> Result<i64, E>,
     config: &LogConfig,
     bounds: Bounds,
     hold: &Hold,
 ) -> Result<Plan, E> {
-    let may_go = |i: usize| i < count && facts(i).end <= bounds.high_watermark;
+    let is_empty_active = |i: usize| i + 1 == count && facts(i).size == 0;
+    let may_go = |i: usize| i < count && facts(i).end <= bounds.high_watermark && !is_empty_active(i);
     let mut plan = Plan::default();
-    while plan.start + 1 < count && facts(plan.start).end <= bounds.log_start && may_go(plan.start) {
+    while may_go(plan.start) && facts(plan.start).end <= bounds.log_start {
         plan.start += 1;
     }
     (plan.drop, plan.due, plan.near) = (plan.start, plan.start, plan.start);
@@ -126,12 +132,8 @@ pub(crate) fn plan<E>(
     };
     let mut after: u64 = (plan.start..count).map(|i| u64::from(facts(i).size)).sum();
     let (mut due_bytes, mut all_due) = (0, true);
-    for i in plan.start..count {
+    for i in (plan.start..count).take_while(|i| may_go(*i)) {
         let Facts { size, .. } = facts(i);
-        let is_empty_active = i + 1 == count && size == 0;
-        if !may_go(i) || is_empty_active {
-            break;
-        }
         after -= u64::from(size);
         let age_ms = age(i)?;
         if all_due && reason(config, after, age_ms).is_some() {
@@ -152,7 +154,9 @@ pub(crate) fn plan<E>(
         let Facts { end, size } = facts(plan.drop);
         let is_held = end > hold.keep_from && due_bytes <= hold.max_bytes && {
             let horizon_ms = config.retention_ms.saturating_add(hold.max_ms);
-            config.retention_ms < 0 || age(plan.drop)? <= horizon_ms
+            config.retention_ms < 0
+                || age(plan.drop)? <= horizon_ms
+                || bounds.now_ms.saturating_sub(written_ms(plan.drop)?) <= hold.max_ms
         };
         if is_held {
             break;

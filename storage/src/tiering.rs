@@ -79,4 +79,6 @@ pub struct LocalSegment {
     pub bytes: u64,
     /// Its largest timestamp, or the time of its last write if no record has one.
     pub newest_ms: i64,
+    /// The time of its last write.
+    pub written_ms: i64,
 }

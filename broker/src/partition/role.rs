@@ -653,8 +653,8 @@ impl Partition {
         Ok(end)
     }
 
-    /// Adopts the high watermark and the log start offset from a response of the leader of `epoch`. The records of that response
-    /// must already be appended.
+    /// Adopts the high watermark and the log start offset from a response of the leader of `epoch`, at most up to the log end
+    /// offset. The response must report no divergence, and its records must be appended first, as far as they fit on the disk.
     pub fn follow(&self, epoch: i32, high_watermark: i64, log_start: i64) -> Result<(), StorageError> {
         let _stays = self.changing_role.lock();
         if !self.follows_in(epoch) {

@@ -203,8 +203,9 @@ pub(super) fn only_appends(followed: &Followed, data: &PartitionData) -> bool {
 pub(super) fn take(followed: &Followed, data: PartitionData, now_ms: i64) -> RoundResult {
     let (high_watermark, log_start) = (data.high_watermark, data.log_start_offset);
     let result = judge_and_append(followed, data, now_ms);
-    // Never adopt the high watermark from a response that reports divergence (KAFKA-14704).
-    if matches!(result, RoundResult::Fine { .. }) {
+    // Never adopt the high watermark from a response that reports divergence (KAFKA-14704). A follower with a full disk adopts
+    // both offsets too, because only the leader's log start offset frees its space.
+    if matches!(result, RoundResult::Fine { .. } | RoundResult::Full) {
         follow(followed, high_watermark, log_start);
     }
     result

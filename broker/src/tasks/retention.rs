@@ -4,8 +4,11 @@
 //! `storage` schedules the checks: a log with nothing due or nearly due (80 % of its retention) is skipped until that
 //! time, unless it changes. Committed offsets are fetched only for logs with something due or nearly due. Groups in
 //! `retention.hold.groups` hold segments back; all other groups are reported in a warning and in the metrics, before
-//! and after the deletion. All replicas delete the same records, so only the leader reports, and a follower
-//! fetches offsets only for a hold.
+//! and after the deletion.
+//!
+//! Only the leader applies `retention.ms` and `retention.bytes`, and never to an internal topic. A follower's clock or default may be
+//! wrong, and its log start offset would spread to all replicas once it leads. So a follower adopts the leader's log start offset
+//! (`replication/round.rs`), and here it deletes only the segments below that.
 //!
 //! - `round`: the warnings and metrics of one round.
 //! - `tiering/tasks/retention.rs`: retention over both tiers. Here, a tiered partition only loses local copies.
@@ -24,6 +27,7 @@ use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_storage::{Dropped, Hold, Log, Outlook, Reason, Retained, StorageError};
 use parking_lot::Mutex;
 
@@ -114,6 +118,12 @@ async fn run_tiered(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Lat
     }
 }
 
+/// Whether this replica deletes records by their age and size. The coordinators need the old records of the internal topics,
+/// whatever settings an earlier release or an import has stored for them.
+fn applies_retention(partition: &Partition) -> bool {
+    partition.is_leader() && !is_internal(partition.topic())
+}
+
 /// The outcome of retention in one log.
 struct Enforced {
     start_before: i64,
@@ -129,11 +139,9 @@ impl Round<'_> {
         // The scan may read from the disk, and deleting segments waits for syncs, so each directory gets a thread.
         let mut found = in_parallel(&dirs, |flusher| self.look(&flusher.dir().retention_candidates(self.now_ms)));
         found.retain(|of_dir| !of_dir.is_empty());
-        // A hold that is set after this check finds no offsets, and so keeps everything for this round.
-        let needs_offsets =
-            |it: &&Arc<Partition>| it.is_leader() || !it.topic_config().retention_hold_groups.is_empty();
-        let partitions: Vec<_> =
-            found.iter().flatten().map(|(partition, _)| partition).filter(needs_offsets).cloned().collect();
+        // A replica that becomes the leader after this check finds no offsets, so its hold keeps everything for this round.
+        let partitions = found.iter().flatten().map(|(partition, _)| partition);
+        let partitions: Vec<_> = partitions.filter(|it| applies_retention(it)).cloned().collect();
         let committed = tokio::runtime::Handle::current().block_on(committed_offsets(self.broker, &partitions))?;
         let committed_of = |it: &Partition| {
             committed.get(&TopicPartition::new(it.topic().clone(), it.index())).map_or(&[][..], Vec::as_slice)
@@ -200,7 +208,7 @@ impl Round<'_> {
         let positions = positions_in(committed, start_before..outlook.near_until).into_iter();
         let next_records = positions.filter_map(|offset| Some((offset, next_local_record(partition, offset)?)));
         let committed = skip_markers(committed, start_before, &next_records.collect());
-        let hold = hold(&config, &committed, start_before);
+        let hold = if applies_retention(partition) { hold(&config, &committed, start_before) } else { Hold::ALL };
         let retained = log.retain(self.now_ms, hold);
         if log.log_start_offset() != start_before {
             // Also after an error, which may follow the move of the log start offset.
@@ -215,13 +223,15 @@ impl Round<'_> {
         match retained {
             Ok(retained) => {
                 self.dropped(partition, &retained.dropped, start_before, &committed);
-                self.note_held(partition, retained.held_bytes);
+                if applies_retention(partition) {
+                    self.note_held(partition, retained.held_bytes);
+                }
             }
             // The directory told it once, when it went offline.
             Err(_) if log.is_deleted() || !self.is_online(partition) => return,
             Err(error) => self.failed(partition, &error),
         }
-        if partition.is_leader() {
+        if applies_retention(partition) {
             self.warn_ahead(partition, outlook, log.log_start_offset(), &committed);
         }
     }
@@ -252,9 +262,7 @@ impl Round<'_> {
         // The client that moved the log start had given up the records below it.
         let taken = dropped.iter().filter(|segment| segment.reason != Reason::LogStart);
         let Some(until) = taken.map(|segment| segment.end_offset).max() else { return };
-        if partition.is_leader() {
-            self.report_lost(partition, start_before..until, committed);
-        }
+        self.report_lost(partition, start_before..until, committed);
     }
 }
 

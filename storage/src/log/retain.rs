@@ -67,7 +67,11 @@ impl Log {
         let (mut goes_at_ms, mut look_at_ms) = (None, i64::MAX);
         // Only an empty active segment means an empty log. A first segment that compaction has emptied still counts, because
         // later segments are deleted only after it.
-        let is_empty = plan.start + 1 == segments.len() && segments[plan.start].end().size == 0;
+        let is_empty = match &segments[plan.start..] {
+            [] => true,
+            [active] => active.end().size == 0,
+            _ => false,
+        };
         if config.delete && config.retention_ms >= 0 && !is_empty {
             let newest_ms = segments[plan.start].newest_ms()?;
             goes_at_ms = (plan.near > plan.start).then(|| newest_ms.saturating_add(config.retention_ms));
@@ -129,7 +133,8 @@ impl Log {
         };
         // Retention deletes only segments that are older than this time, so only their largest timestamps must be verified.
         let horizon_ms = now_ms.saturating_sub(config.retention_ms);
-        plan(segments.len(), facts, |i| segments[i].surely_newest_ms(horizon_ms), config, bounds, hold)
+        let time_ms = |i: usize| segments[i].surely_newest_ms(horizon_ms);
+        plan(segments.len(), facts, time_ms, |i| segments[i].modified_ms(), config, bounds, hold)
     }
 
     pub(super) fn describe(

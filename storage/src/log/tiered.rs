@@ -86,9 +86,11 @@ impl Log {
         };
         let bounds = Bounds { log_start: self.local_start_offset(), high_watermark: self.high_watermark(), now_ms };
         let facts = |i: usize| Facts { end: segments[i].end().offset, size: segments[i].end().size };
-        let plan = plan(segments.len(), facts, |i| self.local_age_from(&segments[i]), &config, bounds, &Hold::NONE)?;
+        let time_ms = |i: usize| self.local_age_from(&segments[i]);
+        let plan = plan(segments.len(), facts, time_ms, |i| segments[i].modified_ms(), &config, bounds, &Hold::NONE)?;
         let rolled = &segments[..plan.due.min(segments.len() - 1)];
-        let delete = rolled.partition_point(|segment| segment.end().offset <= tiering.tiered_end).max(plan.start);
+        let tiered = rolled.partition_point(|segment| segment.end().offset <= tiering.tiered_end);
+        let delete = tiered.max(plan.start).min(rolled.len());
         Ok(LocalPlan { plan, config, delete, rolls: plan.due == segments.len() && delete == rolled.len() })
     }
 

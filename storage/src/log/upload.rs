@@ -146,6 +146,7 @@ impl Log {
                     end_offset: end.offset,
                     bytes: end.size.into(),
                     newest_ms,
+                    written_ms: segment.modified_ms()?,
                 })
             };
             self.above_start(segments).iter().filter(|segment| segment.end().size > 0).map(describe).collect()

@@ -12,7 +12,8 @@ fn policy(retention_ms: i64, retention_bytes: i64) -> LogConfig {
 fn decide(segments: &[(i64, u32, i64)], config: &LogConfig, log_start: i64, watermark: i64, hold: &Hold) -> Plan {
     let bounds = Bounds { log_start, high_watermark: watermark, now_ms: NOW };
     let facts = |i: usize| Facts { end: segments[i].0, size: segments[i].1 };
-    plan(segments.len(), facts, |i| Ok::<_, ()>(segments[i].2), config, bounds, hold).unwrap()
+    let time_ms = |i: usize| Ok::<_, ()>(segments[i].2);
+    plan(segments.len(), facts, time_ms, time_ms, config, bounds, hold).unwrap()
 }
 
 fn dropped(segments: &[(i64, u32, i64)], config: &LogConfig) -> usize {
@@ -62,10 +63,11 @@ fn time_goes_on_where_size_has_stopped() {
 }
 
 #[test]
-fn below_the_log_start_segments_go_under_every_policy_but_never_the_active_one() {
+fn segments_below_the_log_start_are_deleted_under_every_policy_including_the_active_one() {
     let keep = LogConfig { delete: false, compact: true, ..policy(0, 0) };
     let start = |log_start| decide(&FOUR, &keep, log_start, i64::MAX, &Hold::NONE).drop;
-    assert_eq!([start(9), start(10), start(19), start(30), start(40)], [0, 1, 1, 3, 3]);
+    assert_eq!([start(9), start(10), start(19), start(30), start(39), start(40)], [0, 1, 1, 3, 3, 4]);
+    assert_eq!(decide(&[(40, 0, NOW)], &keep, 40, i64::MAX, &Hold::NONE).drop, 0, "an empty one stays");
     let both = LogConfig { compact: true, ..policy(250, -1) };
     assert_eq!(dropped(&FOUR, &both), 2);
 }
@@ -124,14 +126,26 @@ fn a_hold_ends_at_its_caps() {
 }
 
 #[test]
+fn a_hold_of_old_timestamps_counts_from_the_last_write() {
+    let span = Span { end_offset: 10, bytes: 100, newest_ms: 0, written_ms: NOW - 100 };
+    let history = History { log_start: 0, spans: vec![span], later_bytes: 0 };
+    let dropped = |max_ms| {
+        let hold = Hold { keep_from: 0, max_ms, max_bytes: u64::MAX };
+        history.expiry(&policy(150, -1), NOW, &hold).1.dropped.len()
+    };
+    assert_eq!([dropped(100), dropped(99)], [0, 1]);
+}
+
+#[test]
 fn a_hold_does_not_keep_what_lies_below_the_log_start() {
-    let hold = Hold { keep_from: 0, max_ms: i64::MAX, max_bytes: u64::MAX };
-    assert_eq!(decide(&FOUR, &policy(0, -1), 20, i64::MAX, &hold).drop, 2);
+    assert_eq!(decide(&FOUR, &policy(0, 0), 20, i64::MAX, &Hold::ALL).drop, 2);
 }
 
 #[test]
 fn bytes_that_are_not_tiered_count_towards_the_size_but_never_expire() {
-    let spans = FOUR.map(|(end_offset, bytes, newest_ms)| Span { end_offset, bytes: bytes.into(), newest_ms }).to_vec();
+    let span =
+        |(end_offset, bytes, ms): (_, u32, _)| Span { end_offset, bytes: bytes.into(), newest_ms: ms, written_ms: ms };
+    let spans = FOUR.map(span).to_vec();
     let expiry = |later_bytes, config: LogConfig, hold| {
         let history = History { log_start: 3, spans: spans.clone(), later_bytes };
         let (outlook, retained) = history.expiry(&config, NOW, &hold);

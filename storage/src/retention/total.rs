@@ -15,6 +15,8 @@ pub struct Span {
     pub bytes: u64,
     /// Its largest timestamp, or the time of its last write if no record has one.
     pub newest_ms: i64,
+    /// The time of its last write.
+    pub written_ms: i64,
 }
 
 /// The records of a partition in both tiers, each counted once.
@@ -43,7 +45,7 @@ impl History {
         };
         let bounds = Bounds { log_start: self.log_start, high_watermark: i64::MAX - 1, now_ms };
         let time_ms = |i: usize| Ok::<_, Infallible>(spans[i].newest_ms);
-        let Ok(plan) = plan(spans.len() + later, facts, time_ms, config, bounds, hold);
+        let Ok(plan) = plan(spans.len() + later, facts, time_ms, |i| Ok(spans[i].written_ms), config, bounds, hold);
 
         let ages = spans.first().filter(|_| config.delete && config.retention_ms >= 0);
         let after_ms = |ms: i64| ages.map(|first| first.newest_ms.saturating_add(ms));

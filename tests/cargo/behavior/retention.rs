@@ -380,8 +380,11 @@ fn a_group_in_retention_hold_groups_keeps_what_it_has_not_consumed() {
     starts_at(&mut client, "held", 20);
     a_round(&mut client);
     assert_eq!(start_of(&mut client, "held"), 20);
-    // The cap in time: three hours past one is kept two at most.
+    // The third segment is two hours past its retention by its timestamps, but the hold counts from its write.
     set_ok(&mut client, "held", "retention.hold.max.ms", "5400000");
+    (0..2).for_each(|_| a_round(&mut client));
+    assert_eq!(start_of(&mut client, "held"), 20);
+    set_ok(&mut client, "held", "retention.hold.max.ms", "1");
     starts_at(&mut client, "held", 30);
     broker.wait_for_log("retention deleted records that the group had not consumed");
 }

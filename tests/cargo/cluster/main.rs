@@ -32,6 +32,7 @@ mod protection;
 mod racks;
 mod reading;
 mod replication;
+mod retention;
 mod schemas;
 mod share_fetch;
 mod share_groups;

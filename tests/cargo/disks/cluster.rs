@@ -1,9 +1,10 @@
 //! Three brokers, each on a file system of its own: one or all lose their power, and now and then one its disk, or that of
-//! its metadata.
+//! its metadata. One runs out of disk space.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::volume::{FileSystem, Volume};
 use jackdaw_test_support::{Cluster, ClusterOptions, Ledger, Over, PATIENCE, requests};
 use rand::rngs::StdRng;
@@ -90,4 +91,35 @@ fn a_node_ends_and_says_why_when_the_disk_of_its_metadata_fails_and_the_others_g
         (cluster.metadata_of(1, None)?.brokers.len() == 2).then_some(())
     });
     cluster.create_topic("afterwards", 2, 2, &[]);
+}
+
+#[test]
+fn a_follower_with_a_full_disk_recovers_by_itself_when_the_leader_deletes_old_records() {
+    const RECORD_BYTES: usize = 500_000;
+    let (volume, metadata) = (Volume::new(FileSystem::Ext4, 64), tempfile::tempdir().unwrap());
+    let cluster = ClusterOptions::nodes(3)
+        .set_of(3, "log.dirs", volume.path().join("data").display())
+        .set_of(3, "metadata.log.dir", metadata.path().display())
+        .set("log.retention.check.interval.ms", 50)
+        .set("log.journal.max.bytes", 0)
+        .set("balancer.mode", "off")
+        .start();
+    cluster.create_topic_on(TOPIC, &[1, 2, 3], &[("segment.bytes", "4194304"), ("retention.ms", "-1")]);
+
+    // The leader keeps the newer records, so its log start offset stays within the follower's log, which lacks the last of them.
+    let record = Batch::of(["x".repeat(RECORD_BYTES)]);
+    let old = record.clone().timestamp(now_ms() - 7_200_000);
+    for _ in 0..80 {
+        cluster.produce(TOPIC, 0, &old);
+    }
+    while !cluster.said(3).contains("log directory is full") {
+        cluster.produce(TOPIC, 0, &record);
+    }
+    cluster.produce(TOPIC, 0, &record);
+    cluster.wait_isr(TOPIC, 0, &[1, 2]);
+
+    let shorten = requests::alter_request(2, TOPIC, "retention.ms", 0, Some("3600000"));
+    assert_eq!(requests::alter(&mut cluster.client(1), &shorten), (0, String::new()));
+    cluster.wait_isr(TOPIC, 0, &[1, 2, 3]);
+    assert!(!cluster.said(3).contains("truncating the whole log"), "{}", cluster.said(3));
 }

@@ -143,7 +143,13 @@ fn deleted_records_are_gone_at_once_and_their_segments_after_them() {
     assert_eq!(both.delete_records(3), (0, 4), "what is gone already");
     assert_eq!(both.delete_records(-1), (0, 10), "everything");
     assert_eq!(both.same().log_start, 10);
-    both.wait_segments(&[9]);
+    // Kafka keeps an active segment below the log start offset.
+    for (side, base) in both.sides().into_iter().zip([9, 10]) {
+        side.until(&format!("segment {base} alone"), |side| match side.segments() {
+            found if found == [base] => Ok(()),
+            found => Err(format!("they are {found:?}")),
+        });
+    }
     both.same();
 }
 

@@ -76,6 +76,19 @@ fn when_everything_is_due_a_new_segment_takes_its_place_at_the_same_offset() {
 }
 
 #[test]
+fn an_active_segment_below_the_leaders_log_start_is_deleted_without_any_retention() {
+    let temp = fast_temp();
+    let (dir, log) = log_of(temp.path(), &[NOW, NOW]);
+    log.update_config(LogConfig { retention_ms: -1, ..config() });
+    assert_eq!(log.follow_log_start(2).unwrap(), 2);
+    assert_eq!(candidates(&dir, NOW), [0]);
+    let dropped = log.retain(NOW, Hold::ALL).unwrap().dropped;
+    assert_eq!(Vec::from_iter(dropped.iter().map(|it| (it.base_offset, it.reason))), [(1, Reason::LogStart)]);
+    assert_eq!((log.log_start_offset(), log.log_end_offset(), log.size_bytes()), (2, 2, 0));
+    assert!(candidates(&dir, NOW).is_empty());
+}
+
+#[test]
 fn a_deleted_partition_waits_for_its_delay_too() {
     let temp = fast_temp();
     let (dir, log) = log_of(temp.path(), &[NOW]);

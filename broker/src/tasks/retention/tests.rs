@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
+use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_protocol::messages::{OffsetCommitRequest, StrBytes};
@@ -12,7 +13,7 @@ use crate::http::metrics::text;
 use crate::testing::{TestBroker, batch, topic, until};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_group_loses_is_told_by_the_leader_alone() {
+async fn only_the_leader_deletes_expired_records_and_reports_what_a_group_loses() {
     let test = TestBroker::start(&[("offsets.topic.num.partitions", "1")]).await;
     for name in ["led", "followed"] {
         test.create(name, 1, &[("retention.ms", "1000")]);
@@ -36,7 +37,7 @@ async fn what_a_group_loses_is_told_by_the_leader_alone() {
 
     let on_thread = broker.clone();
     tokio::task::spawn_blocking(move || Round::new(&on_thread, &mut Warned::default()).run()).await.unwrap();
-    assert_eq!(followed.log().log_start_offset(), 2, "it drops them too");
+    assert_eq!(followed.log().log_start_offset(), 0);
     let text = text(&broker).unwrap();
     let told: Vec<&str> =
         text.lines().filter(|line| line.starts_with("jackdaw_retention_lost_records_total")).collect();
@@ -84,4 +85,26 @@ async fn slow_directory_does_not_delay_the_retention_of_another_in_the_same_roun
     until("retention deletes the records", || fast.log().log_start_offset() == 1).await;
     hang.resume();
     assert!(round.await.unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_internal_topic_keeps_its_records_despite_a_stored_delete_policy() {
+    let test = TestBroker::start(&[]).await;
+    let broker = test.broker().clone();
+    let configs =
+        [("cleanup.policy", "delete"), ("retention.ms", "1000")].map(|(key, it)| (key.to_owned(), it.to_owned()));
+    let logs = [CONSUMER_OFFSETS, "ordinary"].map(|name| {
+        test.create(name, 1, &[]);
+        let partition = broker.topics.find(name, 0).unwrap();
+        let stored = Record::TopicConfigsChanged { id: partition.topic_id(), configs: configs.clone().into() };
+        broker.topics.change(|_| (vec![stored], ())).unwrap();
+        test.append(name, &[1]);
+        partition
+    });
+    until("retention deletes the record of the ordinary topic", || {
+        let round = || Round::new(&broker, &mut Warned::default()).run();
+        tokio::task::block_in_place(round).is_some() && logs[1].log().log_start_offset() == 1
+    })
+    .await;
+    assert_eq!((logs[0].log().log_start_offset(), logs[0].log().high_watermark()), (0, 1));
 }

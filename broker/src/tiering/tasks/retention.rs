@@ -16,7 +16,7 @@ use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::controller::tiered::{Advance, Change};
 use jackdaw_broker_core::metadata::tiered::Head;
-use jackdaw_storage::{History, Hold, Outlook, Span, StorageError};
+use jackdaw_storage::{History, Hold, LocalSegment, Outlook, Span, StorageError};
 use uuid::Uuid;
 
 use super::bucket;
@@ -208,7 +208,8 @@ fn add_local(partition: &Partition, state: &State, history: &mut History) -> Res
         // The first one may be partly tiered.
         let later_bytes = log.untiered_bytes(segment.end_offset)?;
         let bytes = history.later_bytes.saturating_sub(later_bytes);
-        history.spans.push(Span { end_offset: segment.end_offset, bytes, newest_ms: segment.newest_ms });
+        let LocalSegment { end_offset, newest_ms, written_ms, .. } = segment;
+        history.spans.push(Span { end_offset, bytes, newest_ms, written_ms });
         history.later_bytes = later_bytes;
     }
     Ok(())

@@ -103,8 +103,8 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "Jackdaw only. The maximum time past retention.ms that a segment is kept for retention.hold.groups. If \
-         retention.ms is -1, only retention.hold.max.bytes limits the hold.",
+        "Jackdaw only. The maximum time past retention.ms, or past its last write if that is later, that a segment is kept \
+         for retention.hold.groups. If retention.ms is -1, only retention.hold.max.bytes limits the hold.",
     ),
 ];
 

@@ -54,6 +54,7 @@ impl Oldest {
             end_offset: object.end_offset,
             bytes: object.bytes,
             newest_ms: if object.max_timestamp < 0 { object.written_ms } else { object.max_timestamp },
+            written_ms: object.written_ms,
         }));
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! What tests ask a cluster, and have it do, whoever of its nodes answers.
 
-use kafka_protocol::messages::create_topics_request::CreatableTopicConfig;
+use kafka_protocol::messages::create_topics_request::CreatableReplicaAssignment;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
@@ -89,16 +89,24 @@ impl Cluster {
 
     /// Makes a topic through whichever node answers, and waits until every partition has a leader and all its replicas in sync.
     pub fn create_topic(&self, name: &str, partitions: i32, replicas: i16, configs: &[(&str, &str)]) {
-        let mut request: CreateTopicsRequest = requests::create_request(name, partitions, &[]);
+        let mut request = requests::create_request(name, partitions, configs);
         request.topics[0].replication_factor = replicas;
-        request.topics[0].configs = configs
-            .iter()
-            .map(|(key, value)| {
-                CreatableTopicConfig::default().with_name(requests::text(key)).with_value(Some(requests::text(value)))
-            })
-            .collect();
+        self.create(&request, partitions, usize::try_from(replicas).unwrap());
+    }
+
+    /// The same for one partition with these replicas, the first of which leads.
+    pub fn create_topic_on(&self, name: &str, replicas: &[i32], configs: &[(&str, &str)]) {
+        let mut request = requests::create_request(name, -1, configs);
+        let ids = replicas.iter().map(|id| (*id).into()).collect();
+        request.topics[0].replication_factor = -1;
+        request.topics[0].assignments = vec![CreatableReplicaAssignment::default().with_broker_ids(ids)];
+        self.create(&request, 1, replicas.len());
+    }
+
+    fn create(&self, request: &CreateTopicsRequest, partitions: i32, replicas: usize) {
+        let name = request.topics[0].name.as_str();
         self.wait_for(&format!("topic {name} to be made"), |cluster| {
-            let made = cluster.ask_any(7, &request)?.topics.pop()?;
+            let made = cluster.ask_any(7, request)?.topics.pop()?;
             // Made already: the answer to an earlier try was lost. 7, 38, 41: no controller now, too few brokers yet.
             assert!(matches!(made.error_code, 0 | 7 | 36 | 38 | 41), "cannot create {name}: {:?}", made.error_message);
             matches!(made.error_code, 0 | 36).then_some(())
@@ -107,7 +115,7 @@ impl Cluster {
             self.leader(name, index);
             self.wait_for(&format!("{name}-{index} to have all replicas in sync"), |cluster| {
                 let isr = cluster.partition(name, index)?.isr_nodes.len();
-                (isr == usize::try_from(replicas).unwrap()).then_some(())
+                (isr == replicas).then_some(())
             });
         }
     }
