@@ -6,11 +6,12 @@ use rand::{Rng, SeedableRng};
 pub const MICROSECOND: i64 = 1_000;
 pub const MILLISECOND: i64 = 1_000_000;
 pub const SECOND: i64 = 1_000_000_000;
+pub const DAY: i64 = 86_400 * SECOND;
 pub const NEVER: i64 = i64::MAX;
 /// The monotonic time at which a run begins.
 pub const START: i64 = 3_600 * SECOND;
 /// The wall clock minus the monotonic one. A run begins at 2026-01-01T00:00:00Z.
-pub const WALL_CLOCK_OFFSET: i64 = 1_767_225_600 * SECOND - START;
+const WALL_CLOCK_OFFSET: i64 = 1_767_225_600 * SECOND - START;
 
 pub const THREADS: usize = 1_024;
 /// The harness, the nodes by their ids, and commands. Each is on a host of its own.
@@ -39,6 +40,8 @@ pub struct Thread {
 pub struct Process {
     pub is_paused: bool,
     pub has_pending_sigterm: bool,
+    /// How far the wall clock of its host is ahead.
+    pub clock_skew: i64,
     /// The source of its `getrandom`.
     pub entropy: SmallRng,
 }
@@ -91,6 +94,7 @@ impl Scheduler {
         let process = |_| Process {
             is_paused: false,
             has_pending_sigterm: false,
+            clock_skew: 0,
             entropy: SmallRng::seed_from_u64(random.random()),
         };
         let mut scheduler = Scheduler {
@@ -109,8 +113,10 @@ impl Scheduler {
         scheduler
     }
 
+    /// The wall clock of the process that has the baton. It also dates the files that this process writes.
     pub fn wall_clock(&self) -> i64 {
-        self.now + WALL_CLOCK_OFFSET
+        let skew = self.threads[self.running].map_or(0, |thread| self.processes[thread.process].clock_skew);
+        self.now + WALL_CLOCK_OFFSET + skew
     }
 
     pub fn thread(&mut self, index: usize) -> &mut Thread {

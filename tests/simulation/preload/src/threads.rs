@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::{mem, ptr, slice};
 
-use jackdaw_simulation::scheduler::{Exiting, MICROSECOND, NEVER, SECOND, WALL_CLOCK_OFFSET, Wait};
+use jackdaw_simulation::scheduler::{Exiting, MICROSECOND, NEVER, SECOND, Wait};
 use jackdaw_simulation::world;
 use libc::{pthread_attr_t, pthread_key_t, pthread_t, timespec};
 use rand::RngCore;
@@ -111,7 +111,7 @@ pub(crate) fn nanoseconds(time: &timespec) -> i64 {
 unsafe extern "C" fn clock_gettime(clock: i32, time: *mut timespec) -> i32 {
     baton::preempt();
     world(|world| world.scheduler.now += CLOCK_READ);
-    let now = baton::now() + if clock == libc::CLOCK_REALTIME { WALL_CLOCK_OFFSET } else { 0 };
+    let now = if clock == libc::CLOCK_REALTIME { world(|world| world.scheduler.wall_clock()) } else { baton::now() };
     time.write(timespec { tv_sec: now / SECOND, tv_nsec: now % SECOND });
     0
 }

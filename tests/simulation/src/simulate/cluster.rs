@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use jackdaw_chaos::external::{self, Clients};
 use jackdaw_simulation::disks::{Condition, DISKS_PER_NODE};
-use jackdaw_simulation::scheduler::{PROCESSES, Wait};
+use jackdaw_simulation::scheduler::{DAY, PROCESSES, Wait};
 use jackdaw_simulation::world;
 use jackdaw_tiered::mock::MockS3;
 use rand::SeedableRng;
@@ -41,6 +41,7 @@ const VERDICTS: [(&str, &str); 3] = [
     ("cannot reach (leader", "leaders="),
 ];
 const UNOPENED_DIR: &str = "cannot open a log directory";
+const NEW_LEADER: &str = "became the leader";
 
 pub(crate) fn real_dir(node: usize, disk: usize) -> PathBuf {
     mount_point(node, disk)[1..].into()
@@ -264,6 +265,11 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
+    /// Whether a node has led a partition since its last startup.
+    pub(crate) fn has_led(&self, node: usize) -> Result<bool> {
+        Ok(fs::read_to_string(log_of(node))?[self.log_starts[node]..].contains(NEW_LEADER))
+    }
+
     /// All replicas are in sync.
     pub(crate) fn note_recovery(&mut self) -> Result {
         self.is_victim_degraded = false;
@@ -334,6 +340,10 @@ pub(crate) fn set_partitioned(node: usize, others: &[usize], is_partitioned: boo
     for other in others {
         world(|world| world.network.set_partitioned(node, *other, is_partitioned, world.scheduler.now));
     }
+}
+
+pub(crate) fn set_clock_skew(node: usize, days: i64) {
+    world(|world| world.scheduler.processes[node].clock_skew = days * DAY);
 }
 
 pub(crate) fn set_paused(node: usize, is_paused: bool) {

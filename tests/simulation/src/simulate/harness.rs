@@ -18,6 +18,8 @@ const RECOVERY: Duration = Duration::from_secs(45);
 const RECOVERY_POLL: Duration = Duration::from_millis(300);
 /// How long a broker runs alone. An election first waits for the others.
 const LONE_ELECTION: Duration = Duration::from_secs(5);
+/// How long a clock is wrong. It covers a startup and two rounds of retention.
+const WRONG_CLOCK: Duration = Duration::from_secs(6);
 /// How long a step waits for its event.
 const TRIGGER: Duration = Duration::from_secs(2);
 const TRIGGER_POLL: Duration = Duration::from_millis(10);
@@ -82,6 +84,7 @@ impl Harness<'_, '_> {
             Step::LimitLinks(bandwidth) => cluster.limit_links(*bandwidth),
             Step::Burst(bytes) => self.workloads.burst_bytes.set(*bytes),
             Step::Restart(node) => self.restart(*node).await?,
+            Step::FollowWithWrongClock { broker, days } => self.follow_with_wrong_clock(*broker, *days, began).await?,
             Step::Heal => cluster.heal(&all)?,
             Step::RunAlone(broker) => {
                 // Their hosts refuse connections, so that they are fenced without a timeout.
@@ -96,12 +99,31 @@ impl Harness<'_, '_> {
                 let is_rebuilt = |it: &Partition| it.in_sync.len() >= 3 && !it.replicas.contains(&(*node as i32));
                 self.expect_partitions(Some(*node), "is not rebuilt", is_rebuilt).await?;
             }
-            Step::ExpectRecovery => {
-                self.expect_records(None, began).await?;
-                self.expect(None, async |it| it.clients.missing().await).await?;
-                self.cluster.note_recovery()?;
-            }
+            Step::ExpectRecovery => self.expect_recovery(began).await?,
         }
+        Ok(())
+    }
+
+    async fn expect_recovery(&mut self, since: i64) -> Result {
+        self.expect_records(None, since).await?;
+        self.expect(None, async |it| it.clients.missing().await).await?;
+        self.cluster.note_recovery()
+    }
+
+    /// One step, so that no shrunk plan gives a leader the wrong clock, which is outside the fault model.
+    async fn follow_with_wrong_clock(&mut self, broker: usize, days: i64, since: i64) -> Result {
+        self.expect_recovery(since).await?;
+        self.cluster.kill(broker)?;
+        let killed = self.clients.mark_fault(&format!("{:?}", Step::Kill(vec![broker])));
+        self.expect_service_without(broker, killed).await?;
+        cluster::set_clock_skew(broker, days);
+        self.cluster.start(broker)?;
+        let deadline = Instant::now() + WRONG_CLOCK;
+        // It may still be elected, for example if another node's shutdown ends only now.
+        while Instant::now() < deadline && !self.cluster.has_led(broker)? {
+            sleep(TRIGGER_POLL).await;
+        }
+        cluster::set_clock_skew(broker, 0);
         Ok(())
     }
 

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use jackdaw_chaos::external::remove_steps;
-use jackdaw_simulation::scheduler::{SECOND, START};
+use jackdaw_simulation::scheduler::{DAY, SECOND, START};
 use jackdaw_simulation::{Mapping, THREAD_VARIABLE};
 
 use crate::{Args, Result, plan};
@@ -170,7 +170,7 @@ fn watch(mut harness: Child, shared: &Mapping) -> Result {
     Err(format!("{} has crashed or kept the baton", holder.as_deref().unwrap_or("the library")).into())
 }
 
-/// A line without a time follows the previous one of its log.
+/// A line without a time follows the previous one of its log. Only the time of day counts, because a wrong clock is off by whole days.
 fn merge_logs(dir: &Path) -> Result<String> {
     let mut lines = Vec::new();
     for entry in fs::read_dir(dir)? {
@@ -184,6 +184,6 @@ fn merge_logs(dir: &Path) -> Result<String> {
             lines.push((time, format!("{} {source:7} {line}\n", time.strftime("%M:%S%.6f"))));
         }
     }
-    lines.sort_by_key(|(time, _)| *time);
+    lines.sort_by_key(|(time, _)| time.as_nanosecond() % i128::from(DAY));
     Ok(lines.into_iter().map(|(_, line)| line).collect())
 }

@@ -1,6 +1,7 @@
 //! Draws a cluster, its workloads and its faults from a seed. Pure.
 //!
 //! Each seed has only a few kinds of faults, so that they repeat and overlap. Only one node has disk faults, as the fault model requires.
+//! Between two episodes, one broker may have a wrong clock. It only follows meanwhile, as the model requires too.
 //! Every fifth seed has load instead: no node crashes, hangs or is cut off, so it must not even lose a record of acks=1.
 
 use std::ops::RangeInclusive;
@@ -90,6 +91,11 @@ pub(crate) enum Step {
     Burst(usize),
     /// Shuts a node down, and starts it when it has exited.
     Restart(usize),
+    /// Kills a broker of a recovered cluster, and starts it when the others lead. For a few seconds, its clock is ahead by these days.
+    FollowWithWrongClock {
+        broker: usize,
+        days: i64,
+    },
     /// Heals all nodes but kills the other brokers, and waits long enough for this one to be elected.
     RunAlone(usize),
     /// Heals the other nodes, and requires that all partitions accept records.
@@ -107,6 +113,7 @@ impl Step {
     pub(crate) fn faulty_nodes(&self, setup: &Setup) -> Vec<usize> {
         match self {
             Step::ShutDown(node) | Step::Pause(node) | Step::ExpectRebuildWithout(node) => vec![*node],
+            Step::FollowWithWrongClock { broker, .. } => vec![*broker],
             Step::Kill(nodes) | Step::CutPower(nodes) => nodes.clone(),
             Step::Partition(node, others) => [&[*node], &others[..]].concat(),
             Step::Degrade { .. } | Step::SwapDisk { .. } | Step::ReplaceDisk { .. } | Step::LoseLog { .. } => {
@@ -174,7 +181,11 @@ pub(crate) fn draw(seed: u64) -> (Setup, Vec<Step>) {
     faults.extend(OTHER_FAULTS.choose_multiple(random, counts.1));
     let setup = draw_setup(random, &faults);
     let mut planner = Planner { random, setup: &setup, faults, steps: vec![Step::ExpectRecovery] };
-    (0..EPISODES).for_each(|_| planner.add_episode());
+    let episode_ends: [usize; EPISODES] = std::array::from_fn(|_| {
+        planner.add_episode();
+        planner.steps.len()
+    });
+    planner.insert_wrong_clock(&episode_ends);
     let steps = planner.steps;
     (setup, steps)
 }
@@ -249,6 +260,14 @@ impl Planner<'_> {
             self.steps.extend([Step::ExpectRecovery, Step::ExpectRebuildWithout(absent)]);
         }
         self.steps.push(if self.random.random_bool(0.5) { Step::Heal } else { Step::ExpectRecovery });
+    }
+
+    /// The seed must have no reassignments, which could make the broker lead. With a store, it would date objects by its clock.
+    fn insert_wrong_clock(&mut self, episode_ends: &[usize]) {
+        if self.setup.brokers == REPLICAS && !self.setup.has_store && self.random.random_bool(0.4) {
+            let (broker, days) = (self.random.random_range(1..=REPLICAS), pick(self.random, &[30, 30, -30]));
+            self.steps.insert(pick(self.random, episode_ends), Step::FollowWithWrongClock { broker, days });
+        }
     }
 
     /// A burst outruns the disks or the links, and there may be a reason to replace its leader meanwhile.
