@@ -10,7 +10,7 @@ use std::sync::Arc;
 use divan::counter::{BytesCount, ItemsCount};
 use divan::{AllocProfiler, Bencher, black_box};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin};
 use tempfile::TempDir;
 use uuid::Uuid;
 
@@ -86,7 +86,12 @@ fn read(bencher: Bencher, size: usize) {
     let batch = batch(16 << 10);
     let mut results = Vec::new();
     for _ in 0..2_048 {
-        bench.log.append(&[Append { batch: &batch, leader_epoch: 0, origin: Origin::Client }], NOW_MS, &mut results);
+        bench.log.append(
+            &[Append { batch: &batch, leader_epoch: 0, origin: Origin::Client }],
+            AppendOptions::default(),
+            NOW_MS,
+            &mut results,
+        );
     }
     let end = bench.log.log_end_offset();
     let step = i64::from(batch.header().record_count()) * 7;

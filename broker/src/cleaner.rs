@@ -300,7 +300,7 @@ impl Cleaner {
         let candidate = if log.topic() == names::CONSUMER_OFFSETS && self.copies_resets() {
             self.copied_offsets.compaction_candidate(log, now_ms)
         } else {
-            log.compaction_candidate(now_ms)
+            log.compaction_candidate(now_ms, None)
         };
         let dirty = candidate.unwrap_or_else(|error| {
             // Segments that were replaced or dropped meanwhile, or a file that cannot be read now.
@@ -352,12 +352,12 @@ impl Cleaner {
         let flusher = self.flushers.iter().find(|it| Arc::ptr_eq(it.dir(), dir)).map(Arc::as_ref);
         let (mut hooks, now_ms) = (Throttle::new(self, flusher), self.clock.now_ms());
         let result = match (self.removal_limits(log), self.backup_limit(log)) {
-            (None, None) => log.compact_in_batch(dirty, None, memory, &mut hooks, now_ms),
+            (None, None) => log.compact(dirty, None, memory, &mut hooks, now_ms),
             (replicas, backup) => {
                 let may_remove = |offset, ms| {
                     backup.is_none_or(|limit| offset < limit) && replicas.is_none_or(|limits| limits.allow(offset, ms))
                 };
-                log.compact_in_batch(dirty, Some(&may_remove), memory, &mut hooks, now_ms)
+                log.compact(dirty, Some(&may_remove), memory, &mut hooks, now_ms)
             }
         };
         match result {

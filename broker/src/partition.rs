@@ -63,7 +63,9 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::{Append, AppendError, Appended, Buffering, Log, Origin, StorageError, Ticket, TxnCheck};
+use jackdaw_storage::{
+    Append, AppendError, AppendOptions, Appended, Buffering, Log, Origin, StorageError, Ticket, TxnCheck,
+};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -525,7 +527,7 @@ impl Partition {
             [batch] => &[as_append(batch)][..],
             _ => &Vec::from_iter(batches.iter().map(as_append)),
         };
-        location.log.append_gated(appends, (check, gate), buffering, now_ms, results);
+        location.log.append(appends, AppendOptions { check, gate, buffering }, now_ms, results);
         if location.log.needs_tending() {
             tend(location);
         }

@@ -384,11 +384,6 @@ impl LogDir {
         !self.shared.disk.trash.is_empty()
     }
 
-    /// [`LogDir::purge`] without the delay: for a full disk.
-    pub fn purge_all(&self) -> usize {
-        self.shared.disk.empty_trash(None)
-    }
-
     /// Takes a log out of service, renames its directory so that startup does not load it, and returns the new path. Its files
     /// stay on the disk for an operator.
     pub fn set_aside(&self, log: &Arc<Log>) -> Result<PathBuf, StorageError> {
@@ -577,10 +572,5 @@ impl LogDir {
     #[must_use]
     pub fn is_closing(&self) -> bool {
         self.shared.disk.check_open().is_err()
-    }
-
-    /// The failure that took the directory offline.
-    pub fn offline_reason(&self) -> Option<StorageError> {
-        self.shared.disk.failure().cloned()
     }
 }

@@ -296,7 +296,7 @@ pub enum AppendError {
         /// What is wrong with it.
         reason: &'static str,
     },
-    /// The one who appends leads (or follows a leader) of an epoch that has ended: see [`Log::fence`](crate::Log::fence).
+    /// The one who appends leads (or follows a leader) of an epoch that has ended: see [`Log::raise_fence`](crate::Log::raise_fence).
     #[error("leader epoch {epoch} is stale: the partition is in epoch {current}")]
     Fenced {
         /// Epoch of the one who appends.

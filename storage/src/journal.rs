@@ -141,8 +141,6 @@ struct State {
     halves: [FileState; 2],
     /// The highest sequence number so far.
     sequence: u64,
-    /// A frame was written since the last [`Journal::is_idle`].
-    is_used: bool,
 }
 
 impl State {
@@ -215,7 +213,6 @@ impl Journal {
     ) -> Result<bool, StorageError> {
         let mut frame = frame.finish();
         let mut state = self.state.lock();
-        state.is_used = true;
         let Some(half) = self.half_for(&mut state, frame.len() as u64) else { return Ok(false) };
         let Some(file) = half.file.clone() else { return Ok(false) };
         let last_frame = self.frames.fetch_add(1, Ordering::Relaxed) + 1;
@@ -301,12 +298,6 @@ impl Journal {
     /// Like `is_untended`, but clears the flag, so it returns true only once each time that the flag is set.
     pub(crate) fn needs_tending(&self) -> bool {
         self.is_untended() && self.untended.swap(false, Ordering::AcqRel)
-    }
-
-    /// Whether the journal has frames, but has received none since the last call.
-    pub(crate) fn is_idle(&self) -> bool {
-        let mut state = self.state.lock();
-        !std::mem::take(&mut state.is_used) && state.halves.iter().any(FileState::has_frames)
     }
 
     /// The number of frames so far.

@@ -85,7 +85,7 @@ use roll::PreparedSegmentFile;
 pub(crate) use roll::SealedFiles;
 use segments::Segments;
 use stored_offsets::StoredOffsets;
-pub use types::{Append, Appended, Buffering, Slice, TimestampOffset};
+pub use types::{Append, AppendOptions, Appended, Buffering, Gate, Slice, TimestampOffset};
 
 /// The log of one partition. All methods may be called from any thread.
 pub struct Log {
@@ -409,16 +409,6 @@ impl Log {
             && let Some(shared) = self.shared.upgrade()
         {
             shared.queue_for_retention(self);
-        }
-    }
-
-    /// Notes that a leader epoch begins at the log end offset, though nothing may ever be appended in it (KIP-101). An epoch that
-    /// is not newer than the latest is ignored.
-    pub fn begin_epoch(&self, epoch: i32) {
-        let mut writer = self.writer.lock();
-        let end = writer.end.offset;
-        if writer.epochs.assign(epoch, end) {
-            writer.epochs_dirty = true;
         }
     }
 

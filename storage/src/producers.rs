@@ -164,11 +164,6 @@ fn last_sequence(header: &Header<'_>) -> i32 {
 }
 
 impl Producers {
-    /// Whether the sequence numbers of this producer are checked.
-    pub(crate) fn knows(&self, producer_id: i64) -> bool {
-        self.by_id.get(&producer_id).is_some_and(|known| known.epoch != -1)
-    }
-
     /// Checks a batch of a producer against what is known of it. Changes nothing.
     pub(crate) fn admit(
         &self,

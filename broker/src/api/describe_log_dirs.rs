@@ -85,7 +85,7 @@ fn facts_of(partition: &Partition, read_left: &mut u64, now_ms: i64) -> LogFacts
         damaged_from_offset: log.first_damaged_offset(),
         ..LogFacts::default()
     };
-    let facts = match log.compaction_candidate(now_ms) {
+    let facts = match log.compaction_candidate(now_ms, None) {
         Ok(Some(dirty)) => {
             LogFacts { first_dirty_offset: Some(dirty.first_dirty_offset), ..facts }.with_cleanable_ratio(dirty.ratio())
         }

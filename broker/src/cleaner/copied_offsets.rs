@@ -31,9 +31,9 @@ impl CopiedOffsets {
     /// The part of a log that may be compacted.
     pub(super) fn compaction_candidate(&self, log: &Log, now_ms: i64) -> Result<Option<Dirty>, StorageError> {
         let end = self.ends.lock().get(&log.partition()).copied().unwrap_or(0);
-        if log.compaction_candidate(now_ms)?.is_some_and(|all| end < all.first_uncleanable_offset) {
+        if log.compaction_candidate(now_ms, None)?.is_some_and(|all| end < all.first_uncleanable_offset) {
             self.is_requested.store(true, Ordering::Relaxed);
         }
-        log.compaction_candidate_with_lag(now_ms, end, MAX_DELAY_MS)
+        log.compaction_candidate(now_ms, Some((end, MAX_DELAY_MS)))
     }
 }

@@ -7,7 +7,7 @@ use jackdaw_broker_core::config::testing::config;
 use jackdaw_broker_core::metadata::image::{Configs, PartitionImage};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, FileSystem, LogConfig, LogDirOptions, Operation, Origin};
+use jackdaw_storage::{Append, AppendOptions, FileSystem, LogConfig, LogDirOptions, Operation, Origin};
 use rustix::io::Errno;
 use uuid::Uuid;
 
@@ -39,7 +39,12 @@ fn append(log: &Log, keys: std::ops::Range<u32>, value: &[u8]) {
         builder.push(1, Some(&key.to_be_bytes()), Some(value), &[]);
     }
     let batch = Batch::check(builder.build()).unwrap();
-    log.append(&[Append { batch: &batch, origin: Origin::Client, leader_epoch: 0 }], 1, &mut Vec::new());
+    log.append(
+        &[Append { batch: &batch, origin: Origin::Client, leader_epoch: 0 }],
+        AppendOptions::default(),
+        1,
+        &mut Vec::new(),
+    );
 }
 
 /// A cleaner without logs.
@@ -158,9 +163,9 @@ fn a_round_reads_no_more_at_once_than_there_is_memory_to_read_through() {
             append(&log, first..first + 500, b"v");
         }
         assert_eq!(log.set_high_watermark(20_000), 20_000);
-        let dirty = log.compaction_candidate(1).unwrap().expect("it is dirty");
+        let dirty = log.compaction_candidate(1, None).unwrap().expect("it is dirty");
         read.0.store(0, Ordering::SeqCst);
-        log.compact(&dirty, &mut memory(&config(settings)), &mut Throttle::new(&idle(&[]), None), 1).unwrap();
+        log.compact(&dirty, None, &mut memory(&config(settings)), &mut Throttle::new(&idle(&[]), None), 1).unwrap();
         read.0.load(Ordering::SeqCst)
     };
     let small = largest_read(&[("log.cleaner.io.buffer.size", "20000")]);
@@ -182,8 +187,8 @@ fn a_round_learns_no_more_keys_than_the_load_factor_lets_into_the_memory_for_the
     let keys = |load_factor: &str| {
         let buffer = ("log.cleaner.dedupe.buffer.size", "1048577");
         let config = config(&[buffer, ("log.cleaner.io.buffer.load.factor", load_factor)]);
-        let dirty = log.compaction_candidate(1).unwrap().expect("it is dirty");
-        log.compact(&dirty, &mut memory(&config), &mut Throttle::new(&cleaner, None), 1).unwrap().keys
+        let dirty = log.compaction_candidate(1, None).unwrap().expect("it is dirty");
+        log.compact(&dirty, None, &mut memory(&config), &mut Throttle::new(&cleaner, None), 1).unwrap().keys
     };
     // There is room for some 43,000.
     assert!((4_000..5_000).contains(&keys("0.1")));

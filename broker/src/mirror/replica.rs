@@ -82,7 +82,7 @@ impl<'a> MirrorLeader<'a> {
         if log.log_end_offset() != from {
             return Err(MirrorError::Superseded);
         }
-        let appended = log.append_as_follower(self.epoch, batches, now_ms);
+        let appended = log.append_as_follower(self.epoch, batches, Buffering::Off, now_ms);
         // A first batch that begins below the log start offset has lowered the high watermark.
         log.set_high_watermark(log.log_start_offset());
         // An error may leave some of the batches appended.
@@ -122,12 +122,14 @@ impl<'a> MirrorLeader<'a> {
 
     /// Deletes all records and continues at `offset`, which is beyond the log end offset.
     pub(crate) fn restart_at(&self, offset: i64) -> Result<(), MirrorError> {
-        self.change_end(|log| if offset > log.log_end_offset() { log.restart_at(offset, offset) } else { Ok(()) })
+        self.change_end(|log| {
+            if offset > log.log_end_offset() { log.restart_at(offset, offset, Reason::Diverged) } else { Ok(()) }
+        })
     }
 
     /// Discards the records from `offset` on. The followers then diverge from this log, and truncate theirs.
     pub(crate) fn rewind(&self, offset: i64) -> Result<(), MirrorError> {
-        self.change_end(|log| log.truncate_for(offset, Reason::MirrorRewind))
+        self.change_end(|log| log.truncate_to(offset, Reason::MirrorRewind))
     }
 
     /// Only a mirror truncates a log that it leads. No producer was acknowledged in this leader epoch, and the leader epochs in

@@ -26,8 +26,8 @@ impl<'a> Records<'a> {
     }
 }
 
-/// A callback that admits or rejects the batches of producers that the log does not know: see [`Log::append_gated`].
-pub(crate) type Gate<'a> = Option<&'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync)>;
+/// A callback that admits or rejects the batches of producers that the log does not know: see [`jackdaw_storage::Gate`].
+pub(crate) type Gate<'a> = Option<jackdaw_storage::Gate<'a>>;
 
 /// One result for each batch.
 type Results = Vec<Result<Appended, AppendError>>;

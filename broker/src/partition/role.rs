@@ -636,7 +636,7 @@ impl Partition {
         let is_uncommitted = high_watermark <= location.log.log_end_offset();
         let buffering =
             if is_uncommitted && !self.settings.write_caching() { Buffering::Deferred } else { Buffering::Off };
-        let appended = location.log.append_fetched(epoch, batches, buffering, now_ms);
+        let appended = location.log.append_as_follower(epoch, batches, buffering, now_ms);
         // Do this even after an error, which may leave some batches appended. No sync is requested here, because the fetcher
         // syncs before it acknowledges the batches.
         self.require_sync_of_markers(batches, location.log.log_end_offset());
@@ -685,7 +685,7 @@ impl Partition {
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
         if follows {
-            self.log().truncate_for(offset, reason)?;
+            self.log().truncate_to(offset, reason)?;
             self.wake_fetches();
         }
         Ok(follows)
@@ -702,7 +702,7 @@ impl Partition {
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
         if follows {
-            self.log().restart_for(offset, offset, reason)?;
+            self.log().restart_at(offset, offset, reason)?;
             self.wake_fetches();
         }
         Ok(follows)

@@ -28,6 +28,7 @@ use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
 use jackdaw_broker_core::metadata::{backups, losses};
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{Log, PausedLog, Tiering};
 
 use crate::partition::{Partition, View};
@@ -301,7 +302,7 @@ impl TieredReplica<'_> {
                 log.follow_log_start(*offset)?;
             }
             (TierStep::RestartAt { epoch, offset }, _) if self.partition.follows_in(*epoch) => {
-                log.restart_at(*offset, *offset)?;
+                log.restart_at(*offset, *offset, Reason::Diverged)?;
                 tracing::info!(topic, partition, end, offset, "restarted the log at the committed log start offset");
             }
             (TierStep::RestartAtTieredEnd { epoch, head }, Some(Downloaded::Footer { end: boundary, .. }))

@@ -12,7 +12,7 @@ use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::catalog::{AddPartitions, AddPartitionsError, CreateTopic};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_storage::{LogDir, LogDirOptions, Operation};
+use jackdaw_storage::{AppendOptions, LogDir, LogDirOptions, Operation};
 use parking_lot::Mutex;
 
 use super::commands::new_topic_id;
@@ -391,7 +391,12 @@ async fn records_of_a_remounted_disk_that_retention_by_size_has_passed_are_kept(
         let dir = topics.dirs()[index].dir();
         let log = dir.logs().pop().unwrap_or_else(|| dir.create("t", topic_id, 0, LogConfig::default()).unwrap());
         for _ in 0..end {
-            log.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Client }], 1, &mut Vec::new());
+            log.append(
+                &[Append { batch: &batch, leader_epoch, origin: Origin::Client }],
+                AppendOptions::default(),
+                1,
+                &mut Vec::new(),
+            );
         }
         log.set_high_watermark(end);
         log.delete_records_before(start).unwrap();
@@ -417,7 +422,12 @@ async fn committed_records_that_only_a_remounted_disk_has_are_an_incident() {
             let dir = topics.dirs()[dir].dir();
             let log = dir.logs().pop().unwrap_or_else(|| dir.create("t", topic_id, 0, LogConfig::default()).unwrap());
             for leader_epoch in epochs {
-                log.append(&[Append { batch: &one, leader_epoch, origin: Origin::Client }], 1, &mut Vec::new());
+                log.append(
+                    &[Append { batch: &one, leader_epoch, origin: Origin::Client }],
+                    AppendOptions::default(),
+                    1,
+                    &mut Vec::new(),
+                );
             }
             log.set_high_watermark(log.log_end_offset());
         }

@@ -158,7 +158,7 @@ impl Shared {
         let file = &self.cleaned.cleaned;
         let before = file.offsets.lock().insert(key_of(log), offset);
         if before == Some(offset) {
-            return Ok(());
+            return file.write_if_behind(&self.disk, file.writing.lock());
         }
         let written = file.write(&self.disk, file.writing.lock()).or_else(|error| {
             let _writing = file.writing.lock();

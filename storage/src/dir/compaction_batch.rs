@@ -8,7 +8,7 @@ use crate::log::Log;
 
 impl LogDir {
     /// Prepares a batch of compactions: flushes `logs`, and writes the checkpoint files once for all of them. Otherwise
-    /// [`Log::compact_in_batch`] would write those files for each log.
+    /// [`Log::compact`] would write those files for each log.
     pub fn begin_compactions(&self, logs: &[Arc<Log>], is_replica: &dyn Fn(&Log) -> bool) -> Result<(), StorageError> {
         for log in logs {
             if is_replica(log) {

@@ -82,14 +82,6 @@ impl LogDir {
         }
     }
 
-    /// Calls [`LogDir::journal`], and flushes the logs that the journal did not accept.
-    pub fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
-        let Journaled { mut done, left } = self.journal(logs);
-        let rest: Vec<_> = left.iter().map(|at| Arc::clone(&logs[*at])).collect();
-        done.extend(flush_in_groups(&rest).into_iter().map(|(at, result)| (left[at], result)));
-        done
-    }
-
     /// Like [`LogDir::flush_many`], but never waits for the files of other logs.
     pub fn flush_in_groups(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
         flush_in_groups(logs)
@@ -125,11 +117,6 @@ impl LogDir {
     /// appends nor frames to the other file. If this is never called, every log is synced separately.
     pub fn tend_journal(&self) -> Result<(), StorageError> {
         self.shared.journal.tend(&self.shared.disk, &|logs| self.shared.flush_named(logs))
-    }
-
-    /// Whether the journal has frames, but has received none since the last call.
-    pub fn is_journal_idle(&self) -> bool {
-        self.shared.journal.is_idle()
     }
 
     /// Flushes the logs that have records in the journal: their recovery points move, and their files may be closed.

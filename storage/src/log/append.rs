@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::{Batch, HEADER_LEN, Header, PATCHED_LEN, patched_head, stamp_log_append_time};
 
 use super::undo::Undo;
-use super::{Append, Appended, Buffering, Log, Writer};
+use super::{Append, AppendOptions, Appended, Buffering, Log, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::error::{AppendError, StorageError};
 use crate::index::{AbortedTxn, IndexEntry};
@@ -26,9 +26,6 @@ const UNSYNCED_MAX: usize = 16;
 const STACK_PARTS: usize = 32;
 /// The maximum number of iovecs in one `pwritev` (`IOV_MAX`).
 const PARTS_MAX: usize = 1024;
-
-/// A callback that can reject the batch of an unknown producer; see [`Log::append_gated`].
-type Gate<'a> = &'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync);
 
 /// The [`Buffers`] of a log, allocated at the first append, because most logs are idle.
 #[derive(Default)]
@@ -105,53 +102,18 @@ impl Log {
     /// Appends batches in order, and adds one result for each to `out`. The batches that fit the active segment are written under
     /// one lock with one write call. A rejected batch does not affect the others.
     ///
-    /// On return, readers see the batches, but they are not durable until [`Log::flush`] syncs them. This method writes them to
-    /// the page cache; only `append_gated` can leave them in the log's buffer. A batch that fails with [`AppendError::Storage`]
-    /// leaves the log unchanged. While the disk is full, client batches are rejected without IO.
-    pub fn append(&self, batches: &[Append<'_>], now_ms: i64, out: &mut Vec<Result<Appended, AppendError>>) {
-        self.append_checked(batches, TxnCheck::None, now_ms, out);
-    }
-
-    /// Returns the verification ticket that a transactional batch needs for [`TxnCheck::Open`]; `None` if its transaction is
-    /// already open in this log with the same producer epoch. The ticket is `fresh`, or that of a verification in flight, and the
-    /// transaction coordinator must verify the transaction before the append. `is_first_of_epoch` means that the producer epoch
-    /// is bumped with every transaction.
-    pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
-        self.writer.lock().producers.ticket(&batch.header(), is_first_of_epoch, fresh)
-    }
-
-    /// Whether the log has state for this producer. The log accepts any sequence number from an unknown producer.
-    pub fn knows_producer(&self, producer_id: i64) -> bool {
-        self.writer.lock().producers.knows(producer_id)
-    }
-
-    /// [`Log::append`] that also checks the batches' transactions.
-    pub fn append_checked(
+    /// On return, readers see the batches, but they are not durable until [`Log::flush`] syncs them. A batch that fails with
+    /// [`AppendError::Storage`] leaves the log unchanged. While the disk is full, client batches are rejected without IO.
+    pub fn append(
         &self,
         batches: &[Append<'_>],
-        check: TxnCheck,
-        now_ms: i64,
-        out: &mut Vec<Result<Appended, AppendError>>,
-    ) {
-        self.append_gated(batches, (check, None), Buffering::Off, now_ms, out);
-    }
-
-    /// [`Log::append_checked`], where `gate` can reject a client's batch whose producer the log does not know. With
-    /// `Buffering::Deferred`, the batches may be only in the log's buffer on return, and not yet in the page cache.
-    ///
-    /// `gate` is called under the append lock, with the batch's header, the number of the log's producers, and whether an earlier
-    /// batch of this call was rejected by the gate or for its size.
-    pub fn append_gated(
-        &self,
-        batches: &[Append<'_>],
-        (check, gate): (TxnCheck, Option<Gate<'_>>),
-        buffering: Buffering,
+        options: AppendOptions<'_>,
         now_ms: i64,
         out: &mut Vec<Result<Appended, AppendError>>,
     ) {
         let first = out.len();
         let mut writer = self.writer.lock();
-        let result = self.append_locked(&mut writer, batches, (check, gate), buffering, now_ms, &mut |it| out.push(it));
+        let result = self.append_locked(&mut writer, batches, options, now_ms, &mut |it| out.push(it));
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         if let Err((written, error)) = result {
@@ -164,14 +126,21 @@ impl Log {
         }
     }
 
+    /// Returns the verification ticket that a transactional batch needs for [`TxnCheck::Open`]; `None` if its transaction is
+    /// already open in this log with the same producer epoch. The ticket is `fresh`, or that of a verification in flight, and the
+    /// transaction coordinator must verify the transaction before the append. `is_first_of_epoch` means that the producer epoch
+    /// is bumped with every transaction.
+    pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
+        self.writer.lock().producers.ticket(&batch.header(), is_first_of_epoch, fresh)
+    }
+
     /// Appends under the append lock. On failure, returns the number of leading batches whose reported result stays valid, and
     /// the error that applies to the remaining batches.
     pub(super) fn append_locked(
         &self,
         writer: &mut Writer,
         batches: &[Append<'_>],
-        (check, gate): (TxnCheck, Option<Gate<'_>>),
-        buffering: Buffering,
+        AppendOptions { check, gate, buffering }: AppendOptions<'_>,
         now_ms: i64,
         report: &mut dyn FnMut(Result<Appended, AppendError>),
     ) -> Result<(), (usize, StorageError)> {

@@ -18,18 +18,14 @@ use crate::times::newest_known;
 impl Log {
     /// The dirty range, whether or not a compaction is due; `None` if the log is not compacted, is corrupt, has moved, or has
     /// only its active segment. Reads the dirty segments only if `min.compaction.lag.ms` or `max.compaction.lag.ms` is set.
-    pub fn compaction_candidate(&self, now_ms: i64) -> Result<Option<Dirty>, StorageError> {
-        self.compaction_candidate_with_lag(now_ms, i64::MAX, 0)
-    }
-
-    /// [`Log::compaction_candidate`] with a minimum compaction lag of at least `lag_ms` for the records from `offset`
-    /// on.
-    pub fn compaction_candidate_with_lag(
+    ///
+    /// `extra_lag` is an offset, and a minimum compaction lag in ms for the records from that offset on.
+    pub fn compaction_candidate(
         &self,
         now_ms: i64,
-        offset: i64,
-        lag_ms: i64,
+        extra_lag: Option<(i64, i64)>,
     ) -> Result<Option<Dirty>, StorageError> {
+        let (offset, lag_ms) = extra_lag.unwrap_or((i64::MAX, 0));
         let config = self.config.load();
         if !config.compact || self.damage.is_some() || self.is_moved() || self.segment_count() < 2 {
             return Ok(None);
@@ -90,12 +86,6 @@ impl Log {
         if let Some(shared) = self.shared.upgrade() {
             shared.queue_for_compaction(self);
         }
-    }
-
-    /// The fraction of the log that a compaction could clean, 0 to 1; `None` if it is no compaction candidate, or the check
-    /// failed.
-    pub fn cleanable_ratio(&self, now_ms: i64) -> Option<f64> {
-        self.compaction_candidate(now_ms).ok().flatten().map(|dirty| dirty.ratio())
     }
 
     /// The offset below which the log has been compacted, as stored in `cleaner-offset-checkpoint`.

@@ -32,56 +32,21 @@ impl Log {
     /// for. Blocks. Appends and reads continue, and see each segment replaced atomically.
     ///
     /// A segment is replaced only after the records that supersede its records are synced, so a key never loses its last durable
-    /// record. The new cleaned offset ([`Log::cleaned_offset`]) is stored before the log can be truncated.
+    /// record. The new cleaned offset ([`Log::cleaned_offset`]) is set before the log can be truncated, but is not written to disk:
+    /// the caller must call [`LogDir::end_compactions`](crate::LogDir::end_compactions) before the next pass of this log.
+    ///
+    /// A log that has other replicas passes `replica_may_remove`. An expired tombstone or marker is then removed only if that
+    /// returns true for the last offset of its batch and the milliseconds since its delete horizon. [`Log::removal_offset`] is
+    /// raised past each removal before any reader can see the result.
     ///
     /// An unreadable batch is kept, and supersedes no earlier record.
     pub fn compact(
         &self,
         dirty: &Dirty,
+        replica_may_remove: Option<&dyn Fn(i64, i64) -> bool>,
         memory: &mut CleanerMemory,
         hooks: &mut dyn CompactionHooks,
         now_ms: i64,
-    ) -> Result<Compacted, CompactError> {
-        self.compact_with(dirty, None, memory, hooks, now_ms, &|offset| self.set_cleaned_offset(offset))
-    }
-
-    /// [`Log::compact`] for a log that has other replicas. An expired tombstone or marker is removed only if `may_remove` returns
-    /// true for the last offset of its batch and the milliseconds since its delete horizon. [`Log::removal_offset`] is raised
-    /// past each removal before any reader can see the result.
-    pub fn compact_replica(
-        &self,
-        dirty: &Dirty,
-        may_remove: &dyn Fn(i64, i64) -> bool,
-        memory: &mut CleanerMemory,
-        hooks: &mut dyn CompactionHooks,
-        now_ms: i64,
-    ) -> Result<Compacted, CompactError> {
-        self.compact_with(dirty, Some(may_remove), memory, hooks, now_ms, &|offset| self.set_cleaned_offset(offset))
-    }
-
-    /// Runs [`Log::compact`], or [`Log::compact_replica`] if `may_remove` is given, but does not write the cleaned offset to
-    /// disk. The caller must call [`LogDir::end_compactions`](crate::LogDir::end_compactions) for that before the next pass of
-    /// this log.
-    pub fn compact_in_batch(
-        &self,
-        dirty: &Dirty,
-        may_remove: Option<&dyn Fn(i64, i64) -> bool>,
-        memory: &mut CleanerMemory,
-        hooks: &mut dyn CompactionHooks,
-        now_ms: i64,
-    ) -> Result<Compacted, CompactError> {
-        let set_cleaned = |offset| self.advance_cleaned_offset(offset);
-        self.compact_with(dirty, may_remove, memory, hooks, now_ms, &set_cleaned)
-    }
-
-    fn compact_with(
-        &self,
-        dirty: &Dirty,
-        replica_may_remove: Option<MayRemove<'_>>,
-        memory: &mut CleanerMemory,
-        hooks: &mut dyn CompactionHooks,
-        now_ms: i64,
-        set_cleaned: &dyn Fn(i64) -> Result<(), StorageError>,
     ) -> Result<Compacted, CompactError> {
         if replica_may_remove.is_some() {
             // Store the removal offset explicitly, so that it stops defaulting to the cleaned offset.
@@ -144,8 +109,8 @@ impl Log {
             let _ = remove_leftovers(&self.disk, &self.path);
         }
         result?;
-        // Store the cleaned offset before the compaction lock is released, so that a later truncation can lower it.
-        set_cleaned(done.clean_until)?;
+        // Set the cleaned offset before the compaction lock is released, so that a later truncation can lower it.
+        self.advance_cleaned_offset(done.clean_until)?;
         Ok(done)
     }
 

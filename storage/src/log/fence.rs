@@ -31,8 +31,9 @@ impl Log {
         self.writer.try_lock().or_else(|| self.writer.try_lock_for(timeout)).map(PausedLog)
     }
 
-    /// Like [`Log::fence`], but does not wait for an append in flight, which may still complete in an older
-    /// epoch. That append holds the append lock, so it precedes every append in `epoch`.
+    /// Fences the log: later appends, as leader or as follower, are rejected if their leader epoch is below `epoch`. The fence is
+    /// never lowered, and is not stored on the disk. An append in flight may still complete in an older epoch. It holds the append
+    /// lock, so it precedes every append in `epoch`.
     pub fn raise_fence(&self, epoch: i32) {
         self.fence.fetch_max(epoch, Ordering::AcqRel);
     }

@@ -5,10 +5,10 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, filler};
 
-use super::{Append, Buffering, Log, Writer};
+use super::{Append, AppendOptions, Buffering, Log, Writer};
 use crate::discard::Reason;
 use crate::error::{AppendError, StorageError};
-use crate::producers::{Origin, TxnCheck};
+use crate::producers::Origin;
 
 /// The widest offset gap allowed between two batches. A wider gap might not fit a segment's 31-bit relative offsets.
 const GAP_MAX: i64 = i32::MAX as i64 / 2;
@@ -16,34 +16,15 @@ const GAP_MAX: i64 = i32::MAX as i64 / 2;
 const FILLERS_MAX: usize = 64;
 
 impl Log {
-    /// Fences the log: later appends, as leader or as follower, are rejected if their leader epoch is below `epoch`. Waits for
-    /// the append in flight. The fence is never lowered, and is not stored on the disk.
-    pub fn fence(&self, epoch: i32) {
-        self.fence_and(epoch, || {});
-    }
-
-    /// Fences the log and calls `tell` under the append lock, so that appends in the new epoch follow all appends in older
-    /// epochs. Otherwise leader epochs might decrease within the log, which followers reject.
-    pub fn fence_and(&self, epoch: i32, tell: impl FnOnce()) {
-        let _no_append = self.writer.lock();
-        self.raise_fence(epoch);
-        tell();
-    }
-
     /// Appends batches from the leader of `epoch`, in order and unchanged, and returns the log end offset. An empty log accepts a
     /// first batch that begins below its end, because the leader's log may start within a batch.
     ///
-    /// On return, the batches are in the page cache; [`Log::flush`] syncs them.
+    /// On return, the batches are in the page cache or, by `buffering`, in the log's buffer; [`Log::flush`] syncs them.
     ///
     /// # Errors
     /// No batch is appended if one overlaps the preceding offsets or has an older leader epoch than its predecessor, or if
     /// `epoch` is below the fence. Also fails if the disk fails.
-    pub fn append_as_follower(&self, epoch: i32, batches: &[Batch], now_ms: i64) -> Result<i64, AppendError> {
-        self.append_fetched(epoch, batches, Buffering::Off, now_ms)
-    }
-
-    /// [`Log::append_as_follower`] with a choice of buffering.
-    pub fn append_fetched(
+    pub fn append_as_follower(
         &self,
         epoch: i32,
         batches: &[Batch],
@@ -97,7 +78,8 @@ impl Log {
         };
         let mut rejection = None;
         let report = &mut |result: Result<_, _>| rejection = rejection.take().or(result.err());
-        let written = self.append_locked(&mut writer, appends, (TxnCheck::None, None), buffering, now_ms, report);
+        let options = AppendOptions { buffering, ..AppendOptions::default() };
+        let written = self.append_locked(&mut writer, appends, options, now_ms, report);
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         written.map_err(|(_, error)| AppendError::Storage(error))?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use jackdaw_protocol::records::{Batch, EndTransactionMarker};
 
-use super::{Append, Log, Outlook, Retained};
+use super::{Append, AppendOptions, Log, Outlook, Retained};
 use crate::config::LogConfig;
 use crate::discard::Reason;
 use crate::disk::unless_full;
@@ -144,7 +144,7 @@ impl Log {
     /// at that offset. The records from `log_start` up to there are then only in tiered storage.
     ///
     /// # Errors
-    /// Fails without a change if a leader epoch above `leader_epoch` has begun ([`Log::fence`]), or if the tiered producer
+    /// Fails without a change if a leader epoch above `leader_epoch` has begun ([`Log::raise_fence`]), or if the tiered producer
     /// snapshot is corrupt. Also fails if the disk fails or is full.
     pub fn restart_at_tiered(&self, leader_epoch: i32, log_start: i64, end: &Boundary) -> Result<(), AppendError> {
         let producers = decode_snapshot(&end.producers).map_err(|error| {
@@ -205,7 +205,12 @@ impl Log {
             let batch = Batch::from_log(marker.to_batch(now_ms))
                 .map_err(|error| StorageError::io("write", &self.path, std::io::Error::other(error.to_string())))?;
             let mut results = Vec::new();
-            self.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }], now_ms, &mut results);
+            self.append(
+                &[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }],
+                AppendOptions::default(),
+                now_ms,
+                &mut results,
+            );
             results.into_iter().try_for_each(|result| result.map(drop))?;
         }
         Ok(())

@@ -106,19 +106,14 @@ impl Log {
         Ok(wanted)
     }
 
-    /// Discards all records at and above `offset`; the log directory keeps a copy of them for a while. Slices that readers hold
-    /// stay valid. If `offset` is among the records that are only in tiered storage, the producer state there is unknown, so the
+    /// Discards all records at and above `offset`; the log directory keeps a copy of them with `reason` for a while. Slices that
+    /// readers hold stay valid. If `offset` is among the records that are only in tiered storage, the producer state there is unknown, so the
     /// log is emptied and ends at its log start offset.
     ///
     /// # Errors
     /// On a full disk, a truncation that needs a new file fails and changes nothing. It needs a new file if it leaves no record,
     /// removes records that a reader holds, or ends within a batch or within the compacted part of the log.
-    pub fn truncate_to(&self, offset: i64) -> Result<(), StorageError> {
-        self.truncate_for(offset, Reason::Diverged)
-    }
-
-    /// [`Log::truncate_to`] with the reason to record for the discarded records.
-    pub fn truncate_for(&self, offset: i64, reason: Reason) -> Result<(), StorageError> {
+    pub fn truncate_to(&self, offset: i64, reason: Reason) -> Result<(), StorageError> {
         if offset >= self.log_end_offset() {
             return self.check_writable();
         }
@@ -142,13 +137,8 @@ impl Log {
     }
 
     /// Drops all records, and continues at `offset` with the log start offset `start`, which may be higher. For a follower whose
-    /// leader's log begins beyond the end of this one, perhaps within a batch.
-    pub fn restart_at(&self, offset: i64, start: i64) -> Result<(), StorageError> {
-        self.restart_for(offset, start, Reason::Diverged)
-    }
-
-    /// [`Log::restart_at`] with the reason to record for the discarded records.
-    pub fn restart_for(&self, offset: i64, start: i64, reason: Reason) -> Result<(), StorageError> {
+    /// leader's log begins beyond the end of this one, perhaps within a batch. `reason` is stored with the discarded records.
+    pub fn restart_at(&self, offset: i64, start: i64, reason: Reason) -> Result<(), StorageError> {
         let _not_cleaning = self.pause_cleaning();
         let _not_journaled = self.leave_journal()?;
         let _flushing = self.flush_lock.lock();

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use jackdaw_protocol::records::Batch;
+use jackdaw_protocol::records::{Batch, Header};
 
-use crate::producers::Origin;
+use crate::error::AppendError;
+use crate::producers::{Origin, TxnCheck};
 use crate::segment::Segment;
 
 /// One batch to append.
@@ -18,6 +19,28 @@ pub struct Append<'a> {
     pub leader_epoch: i32,
     /// The source of the batch.
     pub origin: Origin,
+}
+
+/// Can reject a client's batch whose producer the log does not know. It is called under the append lock, with the batch's header,
+/// the number of the log's producers, and whether an earlier batch of this call was rejected by the gate or for its size.
+pub type Gate<'a> = &'a (dyn Fn(&Header<'_>, usize, bool) -> Result<(), AppendError> + Sync);
+
+/// The options of [`Log::append`](super::Log::append). By default, it checks no transaction, admits every producer, and writes to
+/// the file immediately.
+#[derive(Clone, Copy)]
+pub struct AppendOptions<'a> {
+    /// How the transactions of the batches are checked.
+    pub check: TxnCheck,
+    /// What admits unknown producers.
+    pub gate: Option<Gate<'a>>,
+    /// How small batches reach the file.
+    pub buffering: Buffering,
+}
+
+impl Default for AppendOptions<'_> {
+    fn default() -> Self {
+        AppendOptions { check: TxnCheck::None, gate: None, buffering: Buffering::Off }
+    }
 }
 
 /// How a small append reaches its segment file.

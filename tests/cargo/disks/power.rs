@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin};
 use jackdaw_test_support::volume::{FileSystem, Volume};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -68,14 +68,15 @@ fn work(index: usize, log: &Arc<Log>, known: &Known, dir: &LogDir, off: &AtomicB
         let appends: Vec<_> =
             batches.iter().map(|batch| Append { batch, leader_epoch: 0, origin: Origin::Client }).collect();
         out.clear();
-        log.append(&appends, NOW, &mut out);
+        log.append(&appends, AppendOptions::default(), NOW, &mut out);
         if out.iter().any(Result::is_err) {
             return;
         }
         log.set_high_watermark(log.log_end_offset());
         if random.random_bool(0.4) {
             let is_flush = random.random_bool(0.3);
-            let synced = if is_flush { log.flush() } else { dir.make_durable(std::slice::from_ref(log)).remove(0).1 };
+            let journaled = if is_flush { None } else { dir.journal(std::slice::from_ref(log)).done.pop() };
+            let synced = journaled.map_or_else(|| log.flush(), |(_, synced)| synced);
             let Ok(synced) = synced else { return };
             // Linux may report a sync as done that the cut has just aborted: a power cut reports nothing afterwards.
             if off.load(Ordering::SeqCst) {

@@ -11,7 +11,7 @@ use jackdaw_broker_core::txn::{
     Effects, EndTxn, Ending, InitProducer, Partitions, Shard, Step, TransactionalId, TxnConfig, TxnVersion,
 };
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker, records};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin, Ticket, TxnCheck};
+use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin, Ticket, TxnCheck};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use uuid::Uuid;
@@ -251,7 +251,12 @@ impl World {
 
     fn append(&self, batch: &Batch, origin: Origin, check: TxnCheck) -> bool {
         let mut results = Vec::new();
-        self.log.append_checked(&[Append { batch, leader_epoch: 0, origin }], check, NOW, &mut results);
+        self.log.append(
+            &[Append { batch, leader_epoch: 0, origin }],
+            AppendOptions { check, ..AppendOptions::default() },
+            NOW,
+            &mut results,
+        );
         self.log.set_high_watermark(self.log.log_end_offset());
         results[0].is_ok()
     }

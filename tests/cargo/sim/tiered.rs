@@ -17,7 +17,8 @@ use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, Hold, Log, LogConfig, LogDir, LogDirOptions, Origin, ReadError, Tiering};
+use jackdaw_storage::discard::Reason;
+use jackdaw_storage::{Append, Buffering, Hold, Log, LogConfig, LogDir, LogDirOptions, Origin, ReadError, Tiering};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use tempfile::TempDir;
@@ -197,14 +198,14 @@ impl World<'_> {
         replica.leads &= replica.epoch == epoch;
         (replica.head, replica.epoch) = (head.clone(), epoch);
         let log = &replica.log;
-        log.fence(epoch);
+        log.raise_fence(epoch);
         if !is_leader {
             return;
         }
         if !replica.leads && self.mistake != Mistake::SkipsTheCheck {
             match check_head(&head, log.log_end_offset(), |offset| log.epoch_at(offset)) {
                 HeadCheck::Matches => {}
-                HeadCheck::RestartAt(offset) => log.restart_at(offset, offset).unwrap(),
+                HeadCheck::RestartAt(offset) => log.restart_at(offset, offset, Reason::Diverged).unwrap(),
                 HeadCheck::RestartAtTieredEnd if store_fails => return,
                 HeadCheck::RestartAtTieredEnd => {
                     log.restart_at_tiered(epoch, head.log_start, &self.bucket.boundary(&head)).unwrap();
@@ -272,7 +273,7 @@ impl World<'_> {
         match judge(&Answer { error, diverging, high_watermark, log_start }, &**log, same) {
             NextStep::Append => {
                 let batches: Vec<_> = Batch::split_all(read.unwrap().bytes).map(Result::unwrap).collect();
-                self.fetched[node] = log.append_as_follower(*epoch, &batches, NOW).unwrap();
+                self.fetched[node] = log.append_as_follower(*epoch, &batches, Buffering::Off, NOW).unwrap();
                 log.set_high_watermark(high_watermark);
                 log.follow_log_start(log_start).unwrap();
                 if self.fetched[node] == leader_end {
@@ -280,8 +281,8 @@ impl World<'_> {
                 }
                 self.acknowledge();
             }
-            NextStep::Truncate(offset) => log.truncate_to(offset).unwrap(),
-            NextStep::RestartAt(offset) => log.restart_at(offset, offset).unwrap(),
+            NextStep::Truncate(offset) => log.truncate_to(offset, Reason::Diverged).unwrap(),
+            NextStep::RestartAt(offset) => log.restart_at(offset, offset, Reason::Diverged).unwrap(),
             // An old head may name objects that are swept by now.
             NextStep::RestartAtTieredEnd if !store_fails && offset < head.end && self.bucket.has(head) => {
                 log.restart_at_tiered(*epoch, head.log_start, &self.bucket.boundary(head)).unwrap();

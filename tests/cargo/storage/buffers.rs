@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::{
-    Append, BufferBudget, Buffering, FileSystem, Hold, Log, LogConfig, LogDir, Operation, Origin, TxnCheck,
+    Append, AppendOptions, BufferBudget, Buffering, FileSystem, Hold, Log, LogConfig, LogDir, Operation, Origin,
 };
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -70,7 +70,7 @@ fn after_power_failures(disk: &Faulty, config: &LogConfig, check: impl Fn(&LogDi
 
 fn buffer(log: &Log, batch: &Batch, buffering: Buffering, leader_epoch: i32) {
     let (appends, mut results) = ([Append { batch, leader_epoch, origin: Origin::Client }], Vec::new());
-    log.append_gated(&appends, (TxnCheck::None, None), buffering, NOW, &mut results);
+    log.append(&appends, AppendOptions { buffering, ..AppendOptions::default() }, NOW, &mut results);
     results.remove(0).unwrap();
 }
 

@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
-use jackdaw_storage::{Append, CleanerMemory, CompactionHooks, Hold, Log, LogConfig, LogDir, Origin, Pace, TxnCheck};
+use jackdaw_storage::{
+    Append, AppendOptions, Buffering, CleanerMemory, CompactionHooks, Hold, Log, LogConfig, LogDir, Origin, Pace,
+};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -99,7 +101,7 @@ impl History {
     fn append(&self, batch: &Batch) -> i64 {
         let mut out = Vec::new();
         let append = Append { batch, leader_epoch: self.epoch, origin: Origin::Coordinator };
-        self.leader.log.append_checked(&[append], TxnCheck::None, NOW, &mut out);
+        self.leader.log.append(&[append], AppendOptions::default(), NOW, &mut out);
         out.pop().unwrap().unwrap().base_offset
     }
 
@@ -150,7 +152,7 @@ impl History {
         let (leader, follower) = (&self.leader.log, &self.follower.log);
         let (start, end) = (leader.log_start_offset(), leader.log_end_offset());
         if follower.log_end_offset() < start {
-            follower.restart_at(start, start).unwrap();
+            follower.restart(start, start).unwrap();
         }
         for _ in 0..self.rng.random_range(1..6) {
             let slice = leader.read(follower.log_end_offset(), self.rng.random_range(1..2000), true, end).unwrap();
@@ -158,7 +160,7 @@ impl History {
             if batches.is_empty() {
                 break;
             }
-            follower.append_as_follower(self.epoch, &batches, NOW).unwrap();
+            follower.append_as_follower(self.epoch, &batches, Buffering::Off, NOW).unwrap();
         }
         follower.set_high_watermark(leader.high_watermark());
         follower.follow_log_start(start).unwrap();
@@ -170,17 +172,17 @@ impl History {
         if end < self.leader.log.high_watermark() || self.config.compact {
             return;
         }
-        self.leader.log.truncate_to(end).unwrap();
+        self.leader.log.truncate(end).unwrap();
         self.events.retain(|event| event.last_offset() < end);
         std::mem::swap(&mut self.leader, &mut self.follower);
         self.epoch += 1;
     }
 
     fn compact(&mut self) {
-        let Some(dirty) = self.leader.log.compaction_candidate(NOW).unwrap() else { return };
+        let Some(dirty) = self.leader.log.compaction_candidate(NOW, None).unwrap() else { return };
         if dirty.cleanable_bytes > 0 {
             let mut memory = CleanerMemory::new(1 << 16, 0.9, 4096);
-            self.leader.log.compact(&dirty, &mut memory, &mut Free, NOW).unwrap();
+            self.leader.log.compact(&dirty, None, &mut memory, &mut Free, NOW).unwrap();
         }
     }
 
@@ -362,7 +364,12 @@ fn the_stable_offset_is_not_below_the_log_start_while_a_transaction_is_open() {
     let log = only_log(&open(temp.path(), &tiny()));
     assert_eq!((log.log_start_offset(), log.last_stable_offset()), (20, 20));
     let (end, mut out) = (marker(1, 0, true), Vec::new());
-    log.append(&[Append { batch: &end, leader_epoch: 0, origin: Origin::Coordinator }], NOW, &mut out);
+    log.append(
+        &[Append { batch: &end, leader_epoch: 0, origin: Origin::Coordinator }],
+        AppendOptions::default(),
+        NOW,
+        &mut out,
+    );
     log.set_high_watermark(32);
     assert_eq!(log.last_stable_offset(), 32);
 }

@@ -63,8 +63,8 @@ fn memory() -> CleanerMemory {
 
 /// One round, remembered.
 fn compact_once(log: &Log, now_ms: i64) -> Result<Compacted, CompactError> {
-    let dirty = log.compaction_candidate(now_ms).unwrap().unwrap();
-    let done = log.compact(&dirty, &mut memory(), &mut Free, now_ms)?;
+    let dirty = log.compaction_candidate(now_ms, None).unwrap().unwrap();
+    let done = log.compact(&dirty, None, &mut memory(), &mut Free, now_ms)?;
     log.set_cleaned_offset(done.clean_until)?;
     Ok(done)
 }

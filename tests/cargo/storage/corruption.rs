@@ -56,8 +56,8 @@ fn stopped(path: &Path, clean: bool) -> [Vec<(i64, Vec<u8>)>; 2] {
             log.delete_records_before(2).unwrap();
             log.flush().unwrap();
             other.flush().unwrap();
-            let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-            let done = log.compact(&dirty, &mut CleanerMemory::new(1 << 16, 0.9, 8192), &mut Free, NOW).unwrap();
+            let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+            let done = log.compact(&dirty, None, &mut CleanerMemory::new(1 << 16, 0.9, 8192), &mut Free, NOW).unwrap();
             log.set_cleaned_offset(done.clean_until).unwrap();
             dir.checkpoint().unwrap();
         }
@@ -175,14 +175,14 @@ fn run(seed: u64) {
         }
         // It may refuse every question, and must panic at none.
         let _ = (log.offset_for_timestamp(NOW + 3), log.max_timestamp(), log.epoch_end_offset(2), log.producers());
-        let _ = (log.aborted_transactions(0, 40), log.compaction_candidate(NOW));
+        let _ = (log.aborted_transactions(0, 40), log.compaction_candidate(NOW, None));
         for log in [log, other] {
             let mut out = Vec::new();
             let batch = batch_of(Codec::None, &[(NOW, b"next")]);
             let append = Append { batch: &batch, leader_epoch: 9, origin: Origin::Client };
             log.append(&[append], NOW, &mut out);
             let _ = log.flush();
-            let _ = log.truncate_to(rng.random_range(0..45));
+            let _ = log.truncate(rng.random_range(0..45));
         }
         let _ = dir.finish_recovery();
         let _ = dir.checkpoint();

@@ -117,14 +117,14 @@ fn a_producer_snapshot_of_before_a_truncation_is_not_believed_when_its_name_come
     let stale = std::fs::read(&snapshot).unwrap();
     let dir = open(temp.path(), &LogConfig::default());
     let log = only_log(&dir);
-    log.truncate_to(4).unwrap();
+    log.truncate(4).unwrap();
     for i in 0..20 {
         append(&log, &sequenced(8, 0, i, &["another producer"])).unwrap();
     }
     drop((log, dir));
     std::fs::write(&snapshot, stale).unwrap();
     let log = only_log(&open(temp.path(), &LogConfig::default()));
-    log.truncate_to(16).unwrap();
+    log.truncate(16).unwrap();
     let last = |id| log.producers().iter().find(|p| p.producer_id == id).map(|p| p.last_sequence);
     assert_eq!((last(3), last(8)), (Some(3), Some(11)));
 }
@@ -225,8 +225,8 @@ fn aborted_records_go_only_once_the_marker_far_above_them_is_on_the_disk() {
     put(keyed(13, 0, "open"));
     let marker_at = put(marker(11, 0, false));
     log.set_high_watermark(i64::MAX);
-    if let Some(dirty) = log.compaction_candidate(NOW).unwrap().filter(|dirty| dirty.cleanable_bytes > 0) {
-        log.compact(&dirty, &mut CleanerMemory::new(1 << 16, 0.9, 8192), &mut Free, NOW).unwrap();
+    if let Some(dirty) = log.compaction_candidate(NOW, None).unwrap().filter(|dirty| dirty.cleanable_bytes > 0) {
+        log.compact(&dirty, None, &mut CleanerMemory::new(1 << 16, 0.9, 8192), &mut Free, NOW).unwrap();
     }
     assert!(flushed <= marker_at && log.flushed_offset() > marker_at);
 }
@@ -271,6 +271,6 @@ fn truncation_keeps_producers_whose_snapshot_is_not_written_yet() {
         append(&log, &batch(&["filler"])).unwrap();
     }
     append(&log, &batch(&["truncated"])).unwrap();
-    log.truncate_to(second_base + 1).unwrap();
+    log.truncate(second_base + 1).unwrap();
     assert!(append(&log, &sequenced(3, 0, 0, &["only in the first segment"])).unwrap().duplicate);
 }

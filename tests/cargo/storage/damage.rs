@@ -9,7 +9,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 
 use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::{
-    Append, AppendError, FileSystem, Log, LogConfig, LogDir, LogDirOptions, Operation, Origin, StorageError,
+    Append, AppendError, AppendOptions, FileSystem, Log, LogConfig, LogDir, LogDirOptions, Operation, Origin,
+    StorageError,
 };
 use parking_lot::Mutex;
 use rustix::io::Errno;
@@ -166,7 +167,12 @@ fn with_aborted(path: &Path) -> Arc<Log> {
     for i in 0..20 {
         append(&log, &transactional(i % 3, 0, (i / 3) as i32, &["x".repeat(100).as_str()])).unwrap();
         let (end, mut out) = (marker(i % 3, 0, i % 2 == 0), Vec::new());
-        log.append(&[Append { batch: &end, leader_epoch: 0, origin: Origin::Coordinator }], NOW, &mut out);
+        log.append(
+            &[Append { batch: &end, leader_epoch: 0, origin: Origin::Coordinator }],
+            AppendOptions::default(),
+            NOW,
+            &mut out,
+        );
         out.pop().unwrap().unwrap();
     }
     log.set_high_watermark(log.log_end_offset());
@@ -343,7 +349,7 @@ fn a_follower_copies_up_to_a_corrupt_base_offset_and_its_leader_finds_that_batch
             }
             assert_eq!(log.find_corrupt_batch(end, max_bytes, i32::MAX).unwrap(), Some(corrupt), "{case}");
         }
-        log.truncate_to(corrupt).unwrap();
+        log.truncate(corrupt).unwrap();
         assert_eq!(dir.discarded().len(), 1, "offset {corrupt} shifted by {shift}");
     }
 }

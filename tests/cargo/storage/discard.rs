@@ -82,7 +82,7 @@ fn truncation_copies_the_tail_and_renames_whole_segments() {
     let log = filled(&dir, 0, 7);
     let inodes = |path: &Path| data_files(path).iter().map(|file| file.metadata().unwrap().ino()).collect::<Vec<_>>();
     let before = inodes(log.path());
-    log.truncate_to(7).unwrap();
+    log.truncate(7).unwrap();
     let kept = only_entry(&dir);
     assert_eq!(in_files(&dir, &kept), expected(7..20), "[DATA_LOSS]");
     assert_eq!(inodes(&temp.path().join(&*kept.name))[1..], before[2..]);
@@ -104,7 +104,7 @@ fn segments_are_copied_on_a_file_system_without_hard_links() {
     }
     let temp = fast_temp();
     let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(Arc::new(NoLinks)));
-    filled(&dir, 0, 0).truncate_to(0).unwrap();
+    filled(&dir, 0, 0).truncate(0).unwrap();
     assert_eq!(all_kept(&dir), expected(0..20), "[DATA_LOSS]");
 }
 
@@ -112,14 +112,14 @@ fn segments_are_copied_on_a_file_system_without_hard_links() {
 fn only_a_loss_below_the_high_watermark_is_an_incident() {
     type Discard = fn(&LogDir, &Arc<Log>);
     let cases: [(Discard, Option<(i64, Severity)>); 9] = [
-        (|_, log| log.truncate_to(10).unwrap(), Some((10, Severity::Ordinary))),
-        (|_, log| log.truncate_to(9).unwrap(), Some((9, Severity::Incident))),
-        (|_, log| log.restart_at(5, 5).unwrap(), Some((5, Severity::Incident))),
-        (|_, log| log.restart_for(0, 0, Reason::Compaction).unwrap(), Some((0, Severity::Ordinary))),
+        (|_, log| log.truncate(10).unwrap(), Some((10, Severity::Ordinary))),
+        (|_, log| log.truncate(9).unwrap(), Some((9, Severity::Incident))),
+        (|_, log| log.restart(5, 5).unwrap(), Some((5, Severity::Incident))),
+        (|_, log| log.restart_at(0, 0, Reason::Compaction).unwrap(), Some((0, Severity::Ordinary))),
         (|dir, log| dir.discard(std::slice::from_ref(log), Reason::Reassigned).unwrap(), Some((0, Severity::Ordinary))),
         (|dir, log| drop(dir.set_aside(log).unwrap()), Some((0, Severity::Ordinary))),
         // Retention or a user has deleted these.
-        (|_, log| log.restart_at(50, 50).unwrap(), None),
+        (|_, log| log.restart(50, 50).unwrap(), None),
         (|_, log| assert_eq!(log.delete_records_before(10).unwrap(), 10), None),
         (|dir, log| dir.delete(log).unwrap(), None),
     ];
@@ -140,7 +140,7 @@ fn a_restart_keeps_the_log_if_size_based_retention_may_have_deleted_other_record
     let dir = open(temp.path(), &tiny());
     let log = filled(&dir, 0, 20);
     log.update_config(jackdaw_storage::LogConfig { retention_bytes: 1 << 20, ..tiny() });
-    log.restart_at(50, 50).unwrap();
+    log.restart(50, 50).unwrap();
     assert_eq!(all_kept(&dir), expected(0..20), "[DATA_LOSS]");
     let kept = only_entry(&dir);
     assert_eq!((kept.entry.reason, kept.entry.severity), (Reason::Retention, Severity::Unconfirmed));
@@ -167,9 +167,9 @@ fn a_removed_replica_keeps_the_records_that_only_the_journal_had_synced() {
 fn after_a_power_failure_at_any_step_each_record_is_in_the_log_or_set_aside() {
     type Discard = fn(&LogDir, &Arc<Log>) -> bool;
     let cases: [Discard; 4] = [
-        |_, log| log.truncate_to(7).is_ok(),
-        |_, log| log.read(8, 1, true, 20).is_ok_and(|_held| log.truncate_to(7).is_ok()),
-        |_, log| log.truncate_to(0).is_ok(),
+        |_, log| log.truncate(7).is_ok(),
+        |_, log| log.read(8, 1, true, 20).is_ok_and(|_held| log.truncate(7).is_ok()),
+        |_, log| log.truncate(0).is_ok(),
         |dir, log| dir.discard(std::slice::from_ref(log), Reason::Reassigned).is_ok(),
     ];
     for (case, discard) in cases.into_iter().enumerate() {
@@ -240,8 +240,8 @@ fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_and_never_an_incide
     let disk = Arc::new(FullWhile(Default::default(), temp.path().to_owned()));
     let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
     let (recovered, live) = (only_log(&dir), filled(&dir, 9, 0));
-    filled(&dir, 2, 20).truncate_to(0).unwrap();
-    recovered.truncate_to(0).unwrap();
+    filled(&dir, 2, 20).truncate(0).unwrap();
+    recovered.truncate(0).unwrap();
     dir.discard(&[filled(&dir, 0, 20)], Reason::Reassigned).unwrap();
     dir.set_aside(&filled(&dir, 3, 20)).unwrap();
     for partition in 0..2 {
@@ -264,8 +264,8 @@ fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_and_never_an_incide
 fn a_large_entry_is_evicted_before_an_older_small_one_of_its_severity() {
     let temp = fast_temp();
     let dir = open(temp.path(), &tiny());
-    filled(&dir, 0, 20).truncate_to(19).unwrap();
-    filled(&dir, 1, 20).truncate_to(0).unwrap();
+    filled(&dir, 0, 20).truncate(19).unwrap();
+    filled(&dir, 1, 20).truncate(0).unwrap();
     // A sparse file: the entry exceeds the share, and takes no space.
     let (share, large) = (dir.total_and_usable_bytes().unwrap().0 / 100, temp.path().join(&*dir.discarded()[1].name));
     std::fs::File::options().write(true).open(&data_files(&large)[0]).unwrap().set_len(share + 1).unwrap();
@@ -284,12 +284,12 @@ fn committed_records_are_truncated_only_when_the_disk_has_space_to_keep_them() {
         let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
         let log = filled(&dir, 0, 20);
         disk.set_room(Some(0));
-        assert!(log.truncate_to(offset).unwrap_err().is_full_disk());
+        assert!(log.truncate(offset).unwrap_err().is_full_disk());
         assert!(!log.truncate_in_place(offset, false, Reason::Diverged).unwrap());
         assert_eq!(BTreeMap::from_iter(read_all(&log)), expected(0..20), "[DATA_LOSS]");
         disk.set_room(None);
         assert!(dir.probe_space());
-        log.truncate_to(offset).unwrap();
+        log.truncate(offset).unwrap();
         assert_eq!(all_kept(&dir), expected(offset..20), "[DATA_LOSS]");
     }
 }
@@ -328,7 +328,7 @@ fn an_incident_is_reported_although_the_settings_keep_nothing() {
     let log = filled(&dir, 0, 20);
     dir.set_discard_limits(Limits { retention_ms: 0, disk_percent: 10, includes_deleted_topics: false });
     disk.set_room(Some(0));
-    log.truncate_to(17).unwrap();
+    log.truncate(17).unwrap();
     dir.expire_discarded(NOW).unwrap();
     let kept = only_entry(&dir);
     assert_eq!(
@@ -359,7 +359,7 @@ fn entries_expire_or_are_evicted_but_strays_stay() {
 fn a_deletion_removes_whole_segments_of_an_entry_and_hides_the_rest() {
     let temp = fast_temp();
     let dir = open(temp.path(), &tiny());
-    filled(&dir, 0, 20).truncate_to(0).unwrap();
+    filled(&dir, 0, 20).truncate(0).unwrap();
     dir.delete_discarded_before(&only_entry(&dir).name, 12).unwrap();
     drop(dir);
     let dir = open(temp.path(), &tiny());

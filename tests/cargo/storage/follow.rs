@@ -1,7 +1,7 @@
 //! A log that follows another: what it takes, what it refuses, and what truncation leaves.
 
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::{AppendError, Log};
+use jackdaw_storage::{AppendError, Buffering, Log};
 
 use crate::support::*;
 
@@ -14,7 +14,7 @@ fn sent(leader: &Log, offset: i64) -> Vec<Batch> {
 fn replicate(leader: &Log, follower: &Log) {
     while follower.log_end_offset() < leader.log_end_offset() {
         let batches = sent(leader, follower.log_end_offset());
-        follower.append_as_follower(i32::MAX, &batches, NOW).unwrap();
+        follower.append_as_follower(i32::MAX, &batches, Buffering::Off, NOW).unwrap();
     }
 }
 
@@ -50,12 +50,12 @@ fn what_does_not_go_on_where_the_log_ends_is_refused_and_nothing_is_appended() {
         append_all(&leader, &[batch(&[&format!("{i}")])], 5 + i / 2, NOW).pop().unwrap().unwrap();
     }
     let all = sent(&leader, 0);
-    follower.append_as_follower(9, &all[..2], NOW).unwrap();
-    let again = follower.append_as_follower(9, &all[1..], NOW);
+    follower.append_as_follower(9, &all[..2], Buffering::Off, NOW).unwrap();
+    let again = follower.append_as_follower(9, &all[1..], Buffering::Off, NOW);
     assert!(matches!(again, Err(AppendError::NotNext { base_offset: 1, end: 2 })), "{again:?}");
-    follower.append_as_follower(9, &all[2..], NOW).unwrap();
+    follower.append_as_follower(9, &all[2..], Buffering::Off, NOW).unwrap();
     let older = Batch::from_log(with_offset_and_epoch(&all[0], 4, 5)).unwrap();
-    let fallen = follower.append_as_follower(9, &[older], NOW);
+    let fallen = follower.append_as_follower(9, &[older], Buffering::Off, NOW);
     assert!(matches!(fallen, Err(AppendError::EpochFalls { epoch: 5, latest: 6, .. })), "{fallen:?}");
     assert_eq!(values(&follower), ["0", "1", "2", "3"]);
 }
@@ -72,26 +72,29 @@ fn who_leads_in_an_epoch_that_has_ended_appends_nothing() {
     let (_a, _b, leaders, followers) = pair();
     let (leader, follower) = (only_log(&leaders), only_log(&followers));
     append_all(&leader, &[batch(&["zombie"])], 3, NOW).pop().unwrap().unwrap();
-    follower.fence(5);
-    let from_zombie = follower.append_as_follower(4, &sent(&leader, 0), NOW);
+    follower.raise_fence(5);
+    let from_zombie = follower.append_as_follower(4, &sent(&leader, 0), Buffering::Off, NOW);
     assert!(matches!(from_zombie, Err(AppendError::Fenced { epoch: 4, current: 5 })), "{from_zombie:?}");
-    leader.fence(4);
+    leader.raise_fence(4);
     let as_zombie = append_all(&leader, &[batch(&["late"])], 3, NOW).pop().unwrap();
     assert!(matches!(as_zombie, Err(AppendError::Fenced { epoch: 3, current: 4 })), "{as_zombie:?}");
-    follower.append_as_follower(5, &sent(&leader, 0), NOW).unwrap();
+    follower.append_as_follower(5, &sent(&leader, 0), Buffering::Off, NOW).unwrap();
     assert_eq!((values(&leader), values(&follower)), (vec!["zombie".to_owned()], vec!["zombie".to_owned()]));
 }
 
 #[test]
-fn an_election_without_appends_hides_no_epoch_from_the_next_leader() {
-    // KAFKA-10706: the follower never finished truncating.
+fn an_epoch_without_records_is_not_reported_to_the_next_leader() {
+    // KAFKA-10706
     let (_a, _b, leaders, _followers) = pair();
     let log = only_log(&leaders);
     append_all(&log, &[batch(&["a"])], 3, NOW).pop().unwrap().unwrap();
-    log.begin_epoch(7);
-    assert_eq!(log.latest_epoch(), Some(7));
+    log.set_high_watermark(1);
     log.forget_empty_epochs();
     assert_eq!(log.latest_epoch(), Some(3));
+    log.delete_records_before(1).unwrap();
+    assert_eq!(log.latest_epoch(), Some(3));
+    log.forget_empty_epochs();
+    assert_eq!(log.latest_epoch(), None);
 }
 
 #[test]
@@ -103,7 +106,7 @@ fn gaps_that_compaction_left_are_taken_over_and_survive_a_crash() {
     let far = |offset| Batch::from_log(with_offset_and_epoch(&first, offset, 0)).unwrap();
     // Farther than one segment reaches, too.
     let batches = [first.clone(), far(100), far(5_000_000_000), far(5_000_000_007)];
-    assert_eq!(follower.append_as_follower(0, &batches, NOW).unwrap(), 5_000_000_008);
+    assert_eq!(follower.append_as_follower(0, &batches, Buffering::Off, NOW).unwrap(), 5_000_000_008);
     let offsets = |log: &Log| read_all(log).into_iter().map(|(offset, _)| offset).collect::<Vec<_>>();
     assert_eq!(offsets(&follower), [0, 100, 5_000_000_000, 5_000_000_007]);
     drop((follower, followers));
@@ -119,10 +122,10 @@ fn a_follower_below_the_leaders_log_start_begins_again_there_even_in_the_middle_
     append_all(&leader, &[batch(&["0", "1"]), batch(&["2", "3"]), batch(&["4"])], 2, NOW);
     leader.set_high_watermark(5);
     leader.delete_records_before(3).unwrap();
-    follower.restart_at(3, 3).unwrap();
+    follower.restart(3, 3).unwrap();
     assert_eq!((follower.log_start_offset(), follower.log_end_offset(), follower.high_watermark()), (3, 3, 3));
     assert_eq!(follower.latest_epoch(), None);
-    follower.append_as_follower(2, &sent(&leader, 3), NOW).unwrap();
+    follower.append_as_follower(2, &sent(&leader, 3), Buffering::Off, NOW).unwrap();
     assert_eq!((follower.log_start_offset(), follower.log_end_offset()), (3, 5));
     assert_eq!(values(&follower), ["3", "4"]);
     follower.flush().unwrap();
@@ -145,7 +148,7 @@ fn a_crash_while_a_follower_begins_again_above_its_end_leaves_a_log_that_goes_on
     let partition = partition_path(b.path());
     let first = partition.join(format!("{:020}.log", 0));
     let bytes = std::fs::read(&first).unwrap();
-    follower.restart_at(5_000, 5_000).unwrap();
+    follower.restart(5_000, 5_000).unwrap();
     drop((follower, followers));
     // The segments go from the last to the first, and the new one takes its name after that.
     std::fs::remove_file(partition.join(format!("{:020}.log", 5_000))).unwrap();
@@ -172,7 +175,7 @@ fn truncation_takes_producers_transactions_and_epochs_back_with_it() {
     replicate(&leader, &follower);
     follower.set_high_watermark(1);
     assert_eq!(follower.last_stable_offset(), 0, "the marker is not committed");
-    follower.truncate_to(end).unwrap();
+    follower.truncate(end).unwrap();
     assert_eq!((follower.latest_epoch(), follower.log_end_offset()), (Some(1), 1));
     assert_eq!(follower.producers().iter().map(|p| p.producer_id).collect::<Vec<_>>(), [7]);
     assert_eq!(follower.producers()[0].txn_start_offset, Some(0));
@@ -220,7 +223,7 @@ fn a_copy_of_a_log_that_was_truncated_meanwhile_does_not_take_its_place() {
     let target = open(other.path(), &tiny());
     let copy = target.begin_move(&leader).unwrap();
     while copy.copy(1 << 20).unwrap() > 0 {}
-    leader.truncate_to(1).unwrap();
+    leader.truncate(1).unwrap();
     append_all(&leader, &[batch(&["c"])], 1, NOW);
     assert!(copy.take_over(|_| {}).is_err());
     copy.cancel().unwrap();

@@ -8,7 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::{Append, AppendError, FileSystem, Hold, Log, LogConfig, LogDir, OpenMode, Operation, Origin};
+use jackdaw_storage::{
+    Append, AppendError, AppendOptions, Buffering, FileSystem, Hold, Log, LogConfig, LogDir, OpenMode, Operation,
+    Origin,
+};
 use rustix::io::Errno;
 
 use crate::support::*;
@@ -202,7 +205,7 @@ fn an_append_without_room_takes_back_producers_transactions_and_epochs() {
     let log = create(&dir, &config);
     let append_one = |batch: &Batch, origin, epoch| {
         let mut out = Vec::new();
-        log.append(&[Append { batch, leader_epoch: epoch, origin }], NOW, &mut out);
+        log.append(&[Append { batch, leader_epoch: epoch, origin }], AppendOptions::default(), NOW, &mut out);
         out.pop().unwrap()
     };
     append_one(&transactional(7, 0, 0, &["in transaction"]), Origin::Client, 1).unwrap();
@@ -331,11 +334,11 @@ fn a_truncation_without_room_for_its_copy_changes_nothing() {
         let before = state(&log, temp.path());
         let _held = log.read(17, 1, true, 20).unwrap();
         disk.make_room(left);
-        assert!(log.truncate_to(17).unwrap_err().is_full_disk());
+        assert!(log.truncate(17).unwrap_err().is_full_disk());
         assert_eq!(state(&log, temp.path()), before);
         assert!(dir.is_online());
         disk.make_room(PLENTY);
-        log.truncate_to(17).unwrap();
+        log.truncate(17).unwrap();
         assert_eq!(values(&log).len(), 17);
         drop((dir, log));
         assert_eq!(values(&only_log(&open(temp.path(), &tiny()))).len(), 17);
@@ -354,7 +357,7 @@ fn a_truncation_of_everything_is_done_or_changes_nothing_however_little_room_the
             append(&log, &sequenced(5, 0, i, &[&format!("value-{i}")])).unwrap();
         }
         disk.make_room(left);
-        let kept = match log.truncate_to(0) {
+        let kept = match log.truncate(0) {
             Ok(()) => 0,
             Err(error) => {
                 assert!(error.is_full_disk(), "{error}");
@@ -489,7 +492,7 @@ fn a_stop_without_room_for_the_index_of_a_segment_that_ended_is_no_clean_one() {
     // The leader has compacted what was between.
     let mut last = batch(&["behind a gap"]).bytes().to_vec();
     last[..8].copy_from_slice(&20i64.to_be_bytes());
-    log.append_as_follower(0, &[Batch::from_log(last.into()).unwrap()], NOW).unwrap();
+    log.append_as_follower(0, &[Batch::from_log(last.into()).unwrap()], Buffering::Off, NOW).unwrap();
     let all = values(&log);
     assert!(dir.close().unwrap_err().is_full_disk());
     drop((log, dir));

@@ -117,7 +117,7 @@ fn a_log_is_left_for_a_flush_where_it_has_much_to_sync_or_what_no_frame_can_stan
         assert!(journal(&machine.dir, &log, "small"));
     };
     is_left_until_flushed(&"large".repeat(50_000));
-    log.truncate_to(2).unwrap();
+    log.truncate(2).unwrap();
     is_left_until_flushed("after a truncation");
     log.write_copy_id(1).unwrap();
     is_left_until_flushed("of a new copy");
@@ -189,7 +189,7 @@ fn appends_that_exceed_a_frame_take_the_next_one() {
 
 #[test]
 fn truncation_and_deletion_flush_no_other_log() {
-    let truncate: fn(&LogDir, &Arc<Log>) = |_, log| log.truncate_to(1).unwrap();
+    let truncate: fn(&LogDir, &Arc<Log>) = |_, log| log.truncate(1).unwrap();
     for remove in [truncate, |dir, log| dir.delete(log).unwrap(), |dir, log| drop(dir.set_aside(log).unwrap())] {
         let machine = Machine::new(LogConfig::default());
         let (log, other) = (machine.log(0), machine.log(1));
@@ -210,7 +210,7 @@ fn truncation_voids_the_entries_of_both_files_whichever_is_the_earlier() {
         assert!((0..earlier_frames).all(|_| journal(&machine.dir, &log, "earlier")));
         machine.dir.tend_journal().unwrap();
         assert!((0..frames).all(|_| journal(&machine.dir, &log, "of the last leader")));
-        log.truncate_to(1).unwrap();
+        log.truncate(1).unwrap();
         machine.every_cut_leaves(&["first"]);
         log.flush().unwrap();
         assert!(journal(&machine.dir, &log, "new"));
@@ -225,7 +225,7 @@ fn truncation_empties_a_journal_that_has_no_space_for_its_entry() {
     let machine = Machine::new(LogConfig::default());
     let log = machine.log(0);
     while journal(&machine.dir, &log, "of the last leader") {}
-    log.truncate_to(1).unwrap();
+    log.truncate(1).unwrap();
     machine.every_cut_leaves(&["first"]);
 }
 
@@ -234,7 +234,7 @@ fn corrupt_frame_that_voided_entries_costs_no_synced_record() {
     let machine = Machine::new(LogConfig::default());
     let (root, log) = (machine.temp.path(), machine.log(0));
     assert!(journal(&machine.dir, &log, "of the last leader"));
-    log.truncate_to(1).unwrap();
+    log.truncate(1).unwrap();
     append(&log, &keyed("synced")).unwrap();
     log.flush().unwrap();
     drop(machine.dir);
@@ -329,7 +329,7 @@ fn new_log_with_the_name_of_a_flushed_one_needs_a_flush() {
 
 #[test]
 fn records_that_were_cut_off_do_not_come_back_over_those_in_their_place() {
-    for cut in [|log: &Log| log.truncate_to(1), |log: &Log| log.restart_at(0, 0)] {
+    for cut in [|log: &Log| log.truncate(1), |log: &Log| log.restart(0, 0)] {
         let machine = Machine::new(LogConfig::default());
         let log = machine.log(0);
         assert!(journal(&machine.dir, &log, "of the last leader"));
@@ -360,7 +360,7 @@ fn records_of_a_log_that_has_moved_away_do_not_reach_it_when_it_comes_back_with_
     let away = there.dir.begin_move(&log).unwrap().take_over(|_| {}).unwrap();
     here.dir.delete(&log).unwrap();
     there.every_cut_leaves(&["first", "moves along"]);
-    away.truncate_to(1).unwrap();
+    away.truncate(1).unwrap();
     here.dir.begin_move(&away).unwrap().take_over(|_| {}).unwrap().flush().unwrap();
     here.every_cut_leaves(&["first"]);
 }
@@ -392,8 +392,8 @@ fn compaction_does_not_empty_a_journal_that_has_only_the_active_segment() {
     log.flush().unwrap();
     assert!(journal(&machine.dir, &log, "last") && journal(&machine.dir, &other, "second"));
     log.set_high_watermark(4);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Free, NOW).unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    log.compact(&dirty, None, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Free, NOW).unwrap();
     assert!(other.needs_flush());
     machine.after_cuts(|left| assert_eq!(all_values(left), ["active last", "second"]));
 }
@@ -406,8 +406,8 @@ fn a_compacted_segment_gets_nothing_of_the_one_before_it_even_where_the_recovery
     let large = "x".repeat(900);
     append(&log, &keyed(&large)).unwrap();
     log.set_high_watermark(4);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Free, NOW).unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    log.compact(&dirty, None, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Free, NOW).unwrap();
     machine.after_cuts(|left| {
         std::fs::remove_file(left.join("recovery-point-offset-checkpoint")).unwrap();
         let found = only_log(&open(left, &machine.config));
@@ -423,7 +423,7 @@ fn a_clean_stop_leaves_no_journal_and_a_start_takes_none_that_others_have_gone_o
         let (root, log) = (machine.temp.path(), machine.log(0));
         assert!(journal(&machine.dir, &log, "unknown to them"));
         let stale: Vec<_> = journal_files(root).into_iter().map(|path| (bytes_of(&path), path)).collect();
-        log.truncate_to(1).unwrap();
+        log.truncate(1).unwrap();
         append(&log, &keyed("theirs")).unwrap();
         if stops_cleanly {
             machine.dir.close().unwrap();

@@ -1,7 +1,7 @@
 //! The estimate of distinct keys: sketches beside segments, made in the background, merged for the partition.
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, Origin};
+use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, Origin};
 
 use crate::support::*;
 
@@ -129,7 +129,7 @@ fn a_sketch_goes_with_its_segment_and_an_orphan_goes_at_the_next_start() {
     log.delete_records_before(600).unwrap();
     let sealed = bases("log").len() - 1;
     assert_eq!(bases("keys"), bases("log")[..sealed]);
-    log.truncate_to(900).unwrap();
+    log.truncate(900).unwrap();
     let logs = bases("log");
     assert_eq!(bases("keys"), logs[..logs.len() - 1], "what was cut has none");
     dir.close().unwrap();
@@ -168,7 +168,12 @@ fn transaction_markers_are_no_records() {
     let marker = EndTransactionMarker { committed: true, producer_id: 9, producer_epoch: 0, coordinator_epoch: 0 };
     let marker = Batch::check(marker.to_batch(NOW)).unwrap();
     let mut out = Vec::new();
-    log.append(&[Append { batch: &marker, leader_epoch: 0, origin: Origin::Coordinator }], NOW, &mut out);
+    log.append(
+        &[Append { batch: &marker, leader_epoch: 0, origin: Origin::Coordinator }],
+        AppendOptions::default(),
+        NOW,
+        &mut out,
+    );
     out.pop().unwrap().unwrap();
     let estimate = log.distinct_keys(u64::MAX).unwrap();
     assert_eq!((estimate.records, estimate.keyed, estimate.keys), (1, 1, 1));

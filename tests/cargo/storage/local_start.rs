@@ -101,10 +101,10 @@ fn truncation_keeps_the_log_start() {
     let dir = open(temp.path(), &tiny());
     let log = filled(&dir);
     log.delete_local_before(25).unwrap();
-    log.truncate_to(25).unwrap();
+    log.truncate(25).unwrap();
     assert_eq!(log.log_end_offset(), 25);
     assert_remote_part(&log, 0, 25);
-    log.truncate_to(20).unwrap();
+    log.truncate(20).unwrap();
     assert_eq!((log.log_start_offset(), log.local_start_offset(), log.log_end_offset()), (0, 0, 0));
 }
 

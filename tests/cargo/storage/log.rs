@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::support::*;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, Header};
 use jackdaw_storage::{
-    Append, AppendError, DeleteRecordsError, LogConfig, LogDir, LogDirOptions, OpenError, Operation, Origin, ReadError,
-    StorageError, TimestampType,
+    Append, AppendError, AppendOptions, DeleteRecordsError, LogConfig, LogDir, LogDirOptions, OpenError, Operation,
+    Origin, ReadError, StorageError, TimestampType,
 };
 use uuid::Uuid;
 
@@ -236,7 +236,7 @@ fn truncation_drops_the_tail_and_what_it_said_of_producers_and_epochs() {
         log.flush().unwrap();
         dir.checkpoint().unwrap();
         let held = log.read(50, 10_000, true, 60).unwrap();
-        log.truncate_to(keep).unwrap();
+        log.truncate(keep).unwrap();
         assert!(Batch::split_all(held.bytes).all(|b| b.is_ok()));
         assert_eq!(values(&log).len() as i64, keep);
         assert_eq!(log.producers().first().map_or(0, |p| i64::from(p.last_sequence) + 1), keep, "keep {keep}");
@@ -355,7 +355,12 @@ fn transactions_bound_the_stable_offset_and_aborted_ones_are_listed() {
     };
     let end = |batch: &Batch| {
         let mut out = Vec::new();
-        log.append(&[Append { batch, leader_epoch: 0, origin: Origin::Coordinator }], NOW, &mut out);
+        log.append(
+            &[Append { batch, leader_epoch: 0, origin: Origin::Coordinator }],
+            AppendOptions::default(),
+            NOW,
+            &mut out,
+        );
         out.pop().unwrap().unwrap()
     };
     append_all(&log, &[batch(&["a"]), transactional(1, 0), transactional(2, 0)], 0, NOW);
@@ -398,7 +403,7 @@ fn a_closed_directory_takes_no_appends_that_its_clean_mark_would_deny() {
     append(&log, &batch(&["a"])).unwrap();
     dir.close().unwrap();
     assert!(matches!(append(&log, &batch(&["b"])), Err(AppendError::Storage(StorageError::Io { .. }))));
-    assert!(log.truncate_to(0).is_err());
+    assert!(log.truncate(0).is_err());
     assert!(dir.create("late", Uuid::nil(), 0, tiny()).is_err());
     assert_eq!(values(&log), ["a"]);
 }
@@ -430,7 +435,7 @@ fn a_log_can_be_cut_while_it_is_deleted_with_others() {
     let cut = Arc::clone(&logs[1]);
     std::thread::spawn(move || {
         asked.recv().unwrap();
-        let _ = cut.truncate_to(1);
+        let _ = cut.truncate(1);
         let _ = tell.send(());
     });
     let (finish, finished) = mpsc::channel();
@@ -453,7 +458,7 @@ fn the_recovery_points_are_written_again_only_for_a_cut_below_what_they_say() {
     let log = create(&dir, &tiny());
     let written_by_cut = |to| {
         let before = written.load(Ordering::SeqCst);
-        log.truncate_to(to).unwrap();
+        log.truncate(to).unwrap();
         written.load(Ordering::SeqCst) - before
     };
     append(&log, &batch(&["a"])).unwrap();
@@ -483,7 +488,7 @@ fn a_cut_that_cannot_be_finished_takes_its_directory_offline_and_leaves_nobody_w
     for value in ["a", "b", "c"] {
         append(&log, &batch(&[value])).unwrap();
     }
-    assert!(log.truncate_to(1).is_err());
+    assert!(log.truncate(1).is_err());
     assert!(!dir.is_online(), "what the log holds is not what it would go on with");
     assert_eq!(values(&log), ["a"]);
 }
@@ -500,7 +505,7 @@ fn a_log_with_damage_in_what_is_to_stay_of_it_is_not_cut_and_its_directory_stays
     let file = std::fs::File::options().write(true).open(&data_files(&partition_path(temp.path()))[0]).unwrap();
     let format = batches[0].size_in_bytes() as u64 + 16;
     std::os::unix::fs::FileExt::write_all_at(&file, &[0xff], format).unwrap();
-    let refused = log.truncate_to(7).unwrap_err();
+    let refused = log.truncate(7).unwrap_err();
     assert!(matches!(refused, StorageError::Corrupt { .. }), "{refused}");
     assert!(dir.is_online());
     append(&log, &batch(&["b"])).unwrap();

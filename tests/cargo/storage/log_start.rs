@@ -160,7 +160,7 @@ fn restart_at_a_lower_offset_lowers_the_durable_start() {
     log.delete_records_before(20).unwrap();
     log.sync_log_start().unwrap();
     dir.checkpoint().unwrap();
-    log.restart_at(3, 3).unwrap();
+    log.restart(3, 3).unwrap();
     fill(&log);
     log.delete_records_before(5).unwrap();
     assert_eq!(log.durable_log_start(), 3);
@@ -170,12 +170,12 @@ fn restart_at_a_lower_offset_lowers_the_durable_start() {
 fn lost_snapshot_is_rebuilt_with_its_producers_after_a_restart_at_a_lower_offset() {
     let temp = fast_temp();
     let dir = open(temp.path(), &tiny());
-    create(&dir, &tiny()).restart_at(100, 100).unwrap();
+    create(&dir, &tiny()).restart(100, 100).unwrap();
     drop(dir);
 
     let dir = open(temp.path(), &tiny());
     let log = only_log(&dir);
-    log.restart_at(0, 0).unwrap();
+    log.restart(0, 0).unwrap();
     append(&log, &transactional(7, 0, 0, &["record"])).unwrap();
     let commit = Append { batch: &marker(7, 0, true), leader_epoch: 0, origin: Origin::Coordinator };
     log.append(&[commit], NOW, &mut Vec::new());
@@ -198,13 +198,12 @@ fn new_replica_keeps_its_start_and_synced_records_without_a_checkpoint() {
         let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
         let log = create(&dir, &tiny());
         if is_checkpointed {
-            log.begin_epoch(0);
             log.flush().unwrap();
             dir.create("other", log.topic_id(), 0, tiny()).and_then(|other| dir.delete(&other)).unwrap();
             dir.checkpoint().unwrap();
         }
         disk.cut_power_after(operations);
-        let has_started = log.restart_at(100, 100).is_ok();
+        let has_started = log.restart(100, 100).is_ok();
         let is_synced = has_started && append(&log, &batch(&["record"])).is_ok() && log.flush().is_ok();
         for seed in 0..6 {
             let after = fast_temp();

@@ -95,7 +95,7 @@ fn every_time_finds_the_first_record_that_is_not_older_whatever_happened_to_the_
             } else {
                 // A leader's epochs end between batches.
                 let to = bases[random.random_range(0..bases.len())].max(log.log_start_offset());
-                log.truncate_to(to).unwrap();
+                log.truncate(to).unwrap();
                 let end = log.log_end_offset();
                 model.retain(|(offset, _)| *offset < end);
                 check(&log, &model, &when("truncated"));

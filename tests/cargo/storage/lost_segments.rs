@@ -48,7 +48,7 @@ fn holes(root: &Path) -> Vec<(i64, i64)> {
 #[test]
 fn lost_segment_quarantines_the_log_until_it_is_restored() {
     let steps: [fn(&Log); 3] =
-        [|_| {}, |log| assert_eq!(log.delete_records_before(13).unwrap(), 13), |log| log.truncate_to(45).unwrap()];
+        [|_| {}, |log| assert_eq!(log.delete_records_before(13).unwrap(), 13), |log| log.truncate(45).unwrap()];
     let losses: [fn(&Path); 2] = [|file| fs::remove_file(file).unwrap(), |file| fs::write(file, b"").unwrap()];
     for (is_clean, at) in [(true, 0), (true, 1), (false, 0), (false, 1)] {
         for (step, lose) in steps.into_iter().flat_map(|step| losses.map(|lose| (step, lose))) {
@@ -164,7 +164,7 @@ fn lost_first_segment_is_noticed_after_a_deletion_on_a_full_disk() {
 fn lost_first_segment_is_noticed_after_a_crash_has_emptied_or_removed_the_list() {
     let changes: [fn(&Path); 2] = [|list| fs::remove_file(list).unwrap(), |list| fs::write(list, b"").unwrap()];
     for change in changes {
-        let (temp, files) = stopped(false, |log| log.truncate_to(45).unwrap());
+        let (temp, files) = stopped(false, |log| log.truncate(45).unwrap());
         change(&partition_path(temp.path()).join(LIST));
         fs::remove_file(&files[0]).unwrap();
         for _startup in 0..2 {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_storage::{
-    Append, AppendError, FutureLog, Hold, Log, LogConfig, LogDir, LogOrigin, Operation, Origin, StorageError,
+    Append, AppendError, AppendOptions, FutureLog, Hold, Log, LogConfig, LogDir, LogOrigin, Operation, Origin,
+    StorageError,
 };
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -359,7 +360,12 @@ fn a_transaction_whose_end_is_committed_while_its_log_is_moved_is_stable_in_the_
     let log = create(&from, &tiny());
     append(&log, &transactional(7, 0, 0, &["in transaction"])).unwrap();
     let (end, mut results) = (marker(7, 0, true), Vec::new());
-    log.append(&[Append { batch: &end, leader_epoch: 0, origin: Origin::Coordinator }], NOW, &mut results);
+    log.append(
+        &[Append { batch: &end, leader_epoch: 0, origin: Origin::Coordinator }],
+        AppendOptions::default(),
+        NOW,
+        &mut results,
+    );
     results.remove(0).unwrap();
     let source = log.clone();
     let raise = move |asked: Operation, path: &Path| {

@@ -1,13 +1,18 @@
 //! The batch that ends the mirrored part of a log clears the producer state, however that state is rebuilt.
 
 use jackdaw_protocol::records::{Batch, producer_reset};
-use jackdaw_storage::{Append, Log, LogConfig, Origin};
+use jackdaw_storage::{Append, AppendOptions, Buffering, Log, LogConfig, Origin};
 
 use crate::support::*;
 
 fn append_control(log: &Log, batch: &Batch) {
     let mut results = Vec::new();
-    log.append(&[Append { batch, leader_epoch: 0, origin: Origin::Coordinator }], NOW, &mut results);
+    log.append(
+        &[Append { batch, leader_epoch: 0, origin: Origin::Coordinator }],
+        AppendOptions::default(),
+        NOW,
+        &mut results,
+    );
     results.pop().unwrap().unwrap();
 }
 
@@ -49,7 +54,7 @@ fn followers_and_moved_logs_apply_the_reset() {
     append(&leader, &sequenced(7, 0, 0, &["mirrored"])).unwrap();
     reset(&leader);
     append(&leader, &sequenced(9, 0, 0, &["local"])).unwrap();
-    follower.append_as_follower(0, &read_batches(&leader, 1 << 20, i64::MAX), NOW).unwrap();
+    follower.append_as_follower(0, &read_batches(&leader, 1 << 20, i64::MAX), Buffering::Off, NOW).unwrap();
     assert_eq!(producer_ids(&follower), [9]);
 
     let copy = dirs[2].begin_move(&leader).unwrap();
@@ -67,7 +72,7 @@ fn truncating_a_reset_restores_the_producers_and_their_open_transactions() {
     append(&log, &transactional(8, 0, 0, &["open"])).unwrap();
     append_control(&log, &marker(8, 0, false));
     reset(&log);
-    log.truncate_to(2).unwrap();
+    log.truncate(2).unwrap();
     assert_eq!(producer_ids(&log), [7, 8]);
     assert_eq!(log.first_unstable_offset(), Some(1));
 }

@@ -246,7 +246,7 @@ fn readers_that_meet_damage_at_the_same_time_leave_the_directory_online() {
             });
         }
     });
-    assert!(dir.is_online(), "{:?}", dir.offline_reason());
+    assert!(dir.is_online(), "{:?}", dir.checkpoint());
     let report = std::fs::read_to_string(temp.path().join("damage-report.txt")).unwrap();
     assert_eq!(report.matches("\npartition ").count(), damaged.len());
 }

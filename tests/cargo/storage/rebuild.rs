@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    AbortedTxn, Append, CleanerMemory, CompactionHooks, FileSystem, Log, LogConfig, Origin, Pace, StorageError,
+    AbortedTxn, Append, AppendOptions, CleanerMemory, CompactionHooks, FileSystem, Log, LogConfig, Origin, Pace,
+    StorageError,
 };
 
 use crate::support::faulty::Faulty;
@@ -21,7 +22,12 @@ const INDEXES: [&str; 3] = [".index", ".timeindex", ".txnindex"];
 
 fn end_transaction(log: &Log, producer: i64, leader_epoch: i32, commit: bool) {
     let (batch, mut out) = (marker(producer, 0, commit), Vec::new());
-    log.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }], NOW, &mut out);
+    log.append(
+        &[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }],
+        AppendOptions::default(),
+        NOW,
+        &mut out,
+    );
     out.pop().unwrap().unwrap();
 }
 
@@ -220,7 +226,7 @@ fn a_corrupt_segment_without_indexes_can_be_truncated_while_a_transaction_is_ope
     delete(temp.path(), &INDEXES);
     let dir = open(temp.path(), &tiny());
     let (log, offset) = (only_log(&dir), first_removed.header().base_offset());
-    log.truncate_to(offset).unwrap();
+    log.truncate(offset).unwrap();
     assert_eq!(log.log_end_offset(), offset);
     assert_eq!(aborted(&log), all.into_iter().filter(|txn| txn.last_offset < offset).collect::<Vec<_>>());
 }
@@ -280,8 +286,8 @@ fn compaction_after_the_loss_of_the_indexes_removes_the_aborted_value_and_keeps_
         delete(temp.path(), deleted);
         let dir = open(temp.path(), &config);
         let log = only_log(&dir);
-        let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-        log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Unthrottled, NOW).unwrap();
+        let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+        log.compact(&dirty, None, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Unthrottled, NOW).unwrap();
         let records = read_all(&log);
         assert_eq!(records[0], (0, b"committed".to_vec()), "{deleted:?}");
         assert!(records.iter().all(|(_, value)| value != b"aborted"), "{deleted:?}");

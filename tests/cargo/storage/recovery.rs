@@ -207,19 +207,22 @@ fn the_first_failed_write_or_sync_takes_the_directory_offline_and_reads_go_on() 
         let temp = fast_temp();
         let dir = open_with(temp.path(), &tiny(), |o| o.faults = Some(failing(operation, 3)));
         let log = create(&dir, &tiny());
+        let mut first_error = None;
         let mut acknowledged = Vec::new();
         for i in 0..6 {
             let value = format!("value-{i}");
             let appended = append(&log, &batch(&[&value]));
-            if appended.is_ok() && log.flush().is_ok() {
-                acknowledged.push(value);
-            } else {
-                assert!(!dir.is_online());
+            match appended.and_then(|_| Ok(log.flush()?)) {
+                Ok(_) => acknowledged.push(value),
+                Err(error) => {
+                    assert!(!dir.is_online());
+                    first_error.get_or_insert(error.to_string());
+                }
             }
         }
         assert_eq!(acknowledged.len(), 3);
-        let first = dir.offline_reason().unwrap().to_string();
         let Err(AppendError::Storage(error)) = append(&log, &batch(&["late"])) else { panic!("still online") };
+        let first = first_error.unwrap();
         assert_eq!(error.to_string(), first);
         assert_eq!(log.flush().unwrap_err().to_string(), first);
         assert_eq!(log.flushed_offset(), 3);

@@ -110,7 +110,7 @@ fn a_log_that_restarts_leaves_no_segment_behind() {
     for offset in [3, 100] {
         let temp = fast_temp();
         let (_dir, log) = after_a_failure(temp.path(), DELETE_RECORDS);
-        log.restart_at(offset, offset).unwrap();
+        log.restart(offset, offset).unwrap();
         assert_eq!(bases(temp.path()), [offset]);
     }
 }

@@ -224,7 +224,7 @@ fn whatever_brings_records_nearer_to_their_end_makes_retention_look() {
     log.delete_records_before(1).unwrap();
     log.update_config(LogConfig { retention_ms: 2000, ..config() });
     assert_eq!(candidates(&dir, NOW), [0], "only the old one is left");
-    log.truncate_to(1).unwrap();
+    log.truncate(1).unwrap();
     assert!(candidates(&dir, NOW).is_empty(), "nothing is left");
     // Unseen below the high watermark, and seen when that rises.
     append(&log, &batch_of(Codec::None, &[(NOW - 5000, b"a value of thirty bytes, or so")])).unwrap();

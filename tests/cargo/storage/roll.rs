@@ -129,7 +129,7 @@ fn cuts_at_both_ends_meet_segments_that_are_not_written_yet() {
     for keep in [0, 5, 10, 11, 15, 24] {
         let (temp, dir, log) = start();
         (0..25).for_each(|i| add(&log, i));
-        log.truncate_to(keep).unwrap();
+        log.truncate(keep).unwrap();
         log.tend().unwrap();
         assert_eq!(sequences(&log), expected(keep as i32));
         (keep as i32..30).for_each(|i| add(&log, i));

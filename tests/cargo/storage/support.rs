@@ -8,7 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
-use jackdaw_storage::{Append, AppendError, Appended, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::discard::Reason;
+use jackdaw_storage::{
+    Append, AppendError, AppendOptions, Appended, Journaled, Log, LogConfig, LogDir, LogDirOptions, Origin,
+    StorageError,
+};
 use uuid::Uuid;
 
 pub(crate) const TOPIC: &str = "orders";
@@ -110,13 +114,50 @@ pub(crate) fn append_all(
 ) -> Vec<Result<Appended, AppendError>> {
     let appends: Vec<_> = batches.iter().map(|batch| Append { batch, leader_epoch, origin: Origin::Client }).collect();
     let mut out = Vec::new();
-    log.append(&appends, now_ms, &mut out);
+    log.append(&appends, AppendOptions::default(), now_ms, &mut out);
     assert_eq!(out.len(), batches.len());
     out
 }
 
 pub(crate) fn append(log: &Log, batch: &Batch) -> Result<Appended, AppendError> {
     append_all(log, std::slice::from_ref(batch), 0, NOW).pop().unwrap()
+}
+
+/// The truncations of a follower whose log has diverged.
+pub(crate) trait Diverge {
+    fn truncate(&self, offset: i64) -> Result<(), StorageError>;
+    fn restart(&self, offset: i64, start: i64) -> Result<(), StorageError>;
+}
+
+impl Diverge for Log {
+    fn truncate(&self, offset: i64) -> Result<(), StorageError> {
+        self.truncate_to(offset, Reason::Diverged)
+    }
+
+    fn restart(&self, offset: i64, start: i64) -> Result<(), StorageError> {
+        self.restart_at(offset, start, Reason::Diverged)
+    }
+}
+
+/// What the broker's tasks do with a directory in several steps.
+pub(crate) trait Tasks {
+    /// Journals the logs, and flushes those that the journal does not accept. Returns the durable offset for each index.
+    fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)>;
+    /// Purges the deleted files after their delay, and returns their number.
+    fn purge_all(&self) -> usize;
+}
+
+impl Tasks for LogDir {
+    fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
+        let Journaled { mut done, left } = self.journal(logs);
+        let rest: Vec<_> = left.iter().map(|at| Arc::clone(&logs[*at])).collect();
+        done.extend(self.flush_in_groups(&rest).into_iter().map(|(at, result)| (left[at], result)));
+        done
+    }
+
+    fn purge_all(&self) -> usize {
+        self.purge(NOW) + self.purge(2 * NOW)
+    }
 }
 
 /// Every batch from the log start to `upper_bound`, in reads of at most `max_bytes`.

@@ -146,7 +146,7 @@ fn truncation_syncs_a_rolled_segment_through_the_descriptor_that_wrote_it() {
         append(&log, &batch(&[&"v".repeat(350)])).unwrap();
     }
     assert_eq!(data_files(&partition_path(temp.path())).len(), 2);
-    log.truncate_to(1).unwrap();
+    log.truncate(1).unwrap();
     let written = disk.written.lock().unwrap();
     assert_eq!(*disk.synced.lock(), Some(written));
 }

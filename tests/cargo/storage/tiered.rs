@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    Append, AppendError, Boundary, CleanerMemory, CompactionHooks, Hold, Log, LogConfig, Origin, Pace, ReadError,
-    Tiering, Upload,
+    Append, AppendError, AppendOptions, Boundary, CleanerMemory, CompactionHooks, Hold, Log, LogConfig, Origin, Pace,
+    ReadError, Tiering, Upload,
 };
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -68,8 +68,8 @@ fn no_epoch_is_certain_where_compaction_has_removed_the_end_of_a_segment() {
     }
     log.set_high_watermark(5);
     assert_eq!(log.certain_epoch_before(2), 4);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Unthrottled, NOW).unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    log.compact(&dirty, None, &mut CleanerMemory::new(1 << 20, 0.9, 4096), &mut Unthrottled, NOW).unwrap();
     assert_eq!(log.next_upload(0).unwrap().unwrap().end.offset, 2);
     assert_eq!((log.epoch_at(1), log.certain_epoch_before(2)), (Some(4), -1));
 }
@@ -99,7 +99,12 @@ fn a_transaction_is_uploaded_once_decided_and_keeps_its_outcome_if_the_marker_is
     log.set_high_watermark(3);
     assert!(log.next_upload(0).unwrap().is_none());
     for marker in [marker(1, 0, false), marker(2, 0, true)] {
-        log.append(&[Append { batch: &marker, leader_epoch: 0, origin: Origin::Coordinator }], NOW, &mut Vec::new());
+        log.append(
+            &[Append { batch: &marker, leader_epoch: 0, origin: Origin::Coordinator }],
+            AppendOptions::default(),
+            NOW,
+            &mut Vec::new(),
+        );
     }
     log.set_high_watermark(5);
     let upload = log.next_upload(0).unwrap().unwrap();
@@ -184,7 +189,12 @@ fn an_append_after_a_restart_does_not_reset_the_upload_age() {
     drop(dir);
     let dir = open(temp.path(), &config);
     let (log, later_ms) = (dir.logs().remove(0), std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64 + 2000);
-    log.append(&[Append { batch: &batch(&["b"]), leader_epoch: 0, origin: Origin::Client }], later_ms, &mut Vec::new());
+    log.append(
+        &[Append { batch: &batch(&["b"]), leader_epoch: 0, origin: Origin::Client }],
+        AppendOptions::default(),
+        later_ms,
+        &mut Vec::new(),
+    );
     log.set_high_watermark(2);
     log.set_tiering(Some(Tiering { upload_age_ms: 1000, ..KEEP }));
     assert_eq!((dir.upload_candidates(later_ms).len(), log.uploadable_end()), (1, 2));
@@ -201,7 +211,7 @@ fn a_restart_at_the_tiered_end_is_rejected_for_an_old_epoch_or_corrupt_producers
     let temp = fast_temp();
     let dir = open(temp.path(), &tiny());
     let log = filled(&dir);
-    log.fence(5);
+    log.raise_fence(5);
     assert!(matches!(log.restart_at_tiered(4, 3, &boundary()), Err(AppendError::Fenced { .. })));
     assert!(log.restart_at_tiered(5, 3, &Boundary { producers: vec![1; 20], ..boundary() }).is_err());
     assert_eq!(values(&log).len(), 40);

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::discard::{Limits, Reason};
-use jackdaw_storage::{Append, FileSystem, Log, LogConfig, LogDir, OpenMode, Origin, ReadError};
+use jackdaw_storage::{Append, AppendOptions, FileSystem, Log, LogConfig, LogDir, OpenMode, Origin, ReadError};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -81,7 +81,7 @@ fn truncation_reads_and_writes_as_many_bytes_in_a_large_segment_as_in_a_small_on
             let log = only_log(&dir);
             let counts = || [&disk.read, &disk.written].map(|count| count.swap(0, Ordering::SeqCst));
             counts();
-            log.truncate_to(batches - removed).unwrap();
+            log.truncate(batches - removed).unwrap();
             let cost = counts();
             // The tail is copied once, to be set aside. Its description and the checkpoints have a few lines.
             let tail = dir.discarded()[0].bytes as usize;
@@ -105,7 +105,7 @@ fn truncation_keeps_the_largest_timestamp_that_a_sparse_time_index_had_no_entry_
         let timestamp = if [1_041, 1_055].contains(&offset) { NOW + offset } else { NOW };
         append(&log, &batch_of(Codec::None, &[(timestamp, &[0; 8_000])])).unwrap();
     }
-    log.truncate_to(1_055).unwrap();
+    log.truncate(1_055).unwrap();
     assert_eq!(log.max_timestamp().unwrap().unwrap().offset, 1_041);
 }
 
@@ -118,7 +118,7 @@ fn truncation_below_the_checkpointed_recovery_point_works_on_a_full_disk() {
     log.flush().unwrap();
     dir.checkpoint().unwrap();
     disk.is_full.store(true, Ordering::SeqCst);
-    log.truncate_to(98).unwrap();
+    log.truncate(98).unwrap();
     assert_eq!(log.flush().unwrap(), 98);
     drop((log, dir)); // a crash
     let log = only_log(&open(temp.path(), &LogConfig::default()));
@@ -156,7 +156,7 @@ fn on_a_full_disk_a_truncation_within_a_batch_ends_before_that_batch() {
     let temp = fast_temp();
     let (_, dir, log) = full_log(temp.path());
     for end in (50..100).rev().map(|batch| 3 * batch) {
-        assert!(log.truncate_to(end + 2).unwrap_err().is_full_disk());
+        assert!(log.truncate(end + 2).unwrap_err().is_full_disk());
         assert!(log.truncate_in_place(end + 2, false, Reason::Diverged).unwrap());
         assert_eq!(log.log_end_offset(), end);
     }
@@ -168,7 +168,7 @@ fn on_a_full_disk_a_truncation_within_a_batch_ends_before_that_batch() {
 fn on_a_full_disk_a_log_that_must_restart_frees_all_but_one_batch_without_an_incident() {
     let temp = fast_temp();
     let (_, dir, log) = full_log(temp.path());
-    assert!(log.restart_at(500, 500).unwrap_err().is_full_disk());
+    assert!(log.restart(500, 500).unwrap_err().is_full_disk());
     assert!(log.truncate_in_place(500, true, Reason::Diverged).unwrap());
     assert!(!log.truncate_in_place(500, true, Reason::Diverged).unwrap());
     assert!(dir.discarded().is_empty());
@@ -193,7 +193,7 @@ fn on_a_full_disk_a_log_that_no_checkpoint_lists_is_truncated() {
     log.flush().unwrap();
     disk.is_full.store(true, Ordering::SeqCst);
     assert!(dir.checkpoint().unwrap_err().is_full_disk());
-    log.truncate_to(5).unwrap();
+    log.truncate(5).unwrap();
     drop((log, dir)); // a crash
     assert_recovers(temp.path(), 5);
 }
@@ -204,11 +204,11 @@ fn on_a_full_disk_only_the_segment_that_a_reader_holds_waits_for_its_truncation(
     let (_, _dir, log) = full_log(temp.path());
     let held = log.read(0, 1 << 20, true, 300).unwrap().bytes;
     let copy = held.to_vec();
-    assert!(log.truncate_to(6).unwrap_err().is_full_disk());
+    assert!(log.truncate(6).unwrap_err().is_full_disk());
     assert!(log.truncate_in_place(6, false, Reason::Diverged).unwrap());
     assert!(log.segment_count() == 1 && log.log_end_offset() > 6 && held == copy);
     drop(held);
-    log.truncate_to(6).unwrap();
+    log.truncate(6).unwrap();
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn on_a_full_disk_a_truncation_lowers_the_cleaned_offset_even_across_two_sectors
     let (disk, dir) = open_metered(temp.path());
     dir.set_discard_limits(KEEP_NOTHING);
     disk.is_full.store(true, Ordering::SeqCst);
-    only_log(&dir).truncate_to(99).unwrap();
+    only_log(&dir).truncate(99).unwrap();
     assert_eq!(std::fs::read_to_string(path).unwrap(), format!("{head}099\n"));
 }
 
@@ -237,10 +237,10 @@ fn the_segment_is_copied_only_if_a_reader_holds_the_truncated_bytes() {
     let (file, held) = (inode(temp.path()), log.read(10, 1 << 20, true, 30).unwrap().bytes);
     let copy = held.to_vec();
     drop(log.read(30, 1 << 20, true, 40).unwrap());
-    log.truncate_to(30).unwrap();
+    log.truncate(30).unwrap();
     assert_eq!(inode(temp.path()), file);
     // The slice is older than the first truncation, and the second must still know of it.
-    log.truncate_to(20).unwrap();
+    log.truncate(20).unwrap();
     assert_ne!(inode(temp.path()), file);
     fill(&log, 20, "b");
     assert!(held == copy);
@@ -255,9 +255,9 @@ fn committed_records_that_a_socket_may_still_refer_to_are_not_overwritten() {
     log.set_high_watermark(280);
     let file = inode(temp.path());
     drop(log.read(0, 1 << 20, true, 300).unwrap());
-    log.truncate_to(280).unwrap();
+    log.truncate(280).unwrap();
     assert_eq!(inode(temp.path()), file);
-    log.truncate_to(270).unwrap();
+    log.truncate(270).unwrap();
     assert_ne!(inode(temp.path()), file);
 }
 
@@ -280,7 +280,7 @@ fn concurrent_readers_get_intact_batches_while_the_log_is_truncated_and_refilled
             }
         });
         for round in 0..300 {
-            log.truncate_to(10).unwrap();
+            log.truncate(10).unwrap();
             fill(&log, 30, ["b", "cc"][round % 2]);
         }
     });
@@ -315,10 +315,10 @@ fn producers_after_a_truncation_are_those_of_a_log_that_never_had_the_removed_ba
             let dir = open(temp.path(), &config);
             let log = create(&dir, &config);
             let appends = batches.iter().map(|batch| Append { batch, leader_epoch: 0, origin: Origin::Coordinator });
-            log.append(&appends.collect::<Vec<_>>(), NOW, &mut Vec::new());
+            log.append(&appends.collect::<Vec<_>>(), AppendOptions::default(), NOW, &mut Vec::new());
             assert_eq!(log.log_end_offset(), batches.len() as i64);
             log.set_high_watermark(high_watermark);
-            log.truncate_to(keep).unwrap();
+            log.truncate(keep).unwrap();
             (log.producers(), log.last_stable_offset(), log.aborted_transactions(0, keep).unwrap())
         };
         assert_eq!(state(&batches), state(&batches[..keep as usize]), "seed {seed}");

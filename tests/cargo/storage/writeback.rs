@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, Codec};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
@@ -27,7 +27,12 @@ fn fill(log: &Log, mib: u64, leader_epoch: i32) {
 
 fn end_transaction(log: &Log, marker: &Batch) {
     let (leader_epoch, mut results) = (log.latest_epoch().unwrap_or(0), Vec::new());
-    log.append(&[Append { batch: marker, leader_epoch, origin: Origin::Coordinator }], NOW, &mut results);
+    log.append(
+        &[Append { batch: marker, leader_epoch, origin: Origin::Coordinator }],
+        AppendOptions::default(),
+        NOW,
+        &mut results,
+    );
     results.pop().unwrap().unwrap();
 }
 
@@ -142,7 +147,7 @@ fn snapshot_of_records_that_were_replaced_is_ignored() {
     let temp = fast_temp();
     let (dir, log) = with_snapshot(temp.path());
     // Batches of the same sizes follow, but the transaction is another producer's.
-    log.truncate_to(2).unwrap();
+    log.truncate(2).unwrap();
     append_all(&log, &[transactional(10, 0, 0, &["open"]), sequenced(4, 0, 0, &["idempotent"])], 1, NOW);
     fill(&log, 6, 1);
     log.set_high_watermark(log.log_end_offset());

@@ -200,7 +200,7 @@ impl Rejections {
     }
 
     /// The callback that decides whether `partition` accepts a batch of an unknown producer: see
-    /// [`jackdaw_storage::Log::append_gated`].
+    /// [`jackdaw_storage::Gate`].
     pub(super) fn gate<'a>(
         &'a self,
         broker: &'a Broker,

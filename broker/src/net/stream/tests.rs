@@ -8,7 +8,7 @@ use std::pin::pin;
 use bytes::Bytes;
 use jackdaw_broker_core::limits::SENT_FROM_FILE;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::{Append, AppendOptions, LogConfig, LogDir, LogDirOptions, Origin};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
@@ -39,7 +39,12 @@ fn stored() -> Stored {
         builder.push(1, None, Some(&value), &[]);
         let batch = Batch::check(builder.build()).unwrap();
         let mut results = Vec::new();
-        log.append(&[Append { batch: &batch, leader_epoch: 0, origin: Origin::Client }], 1, &mut results);
+        log.append(
+            &[Append { batch: &batch, leader_epoch: 0, origin: Origin::Client }],
+            AppendOptions::default(),
+            1,
+            &mut results,
+        );
         results.remove(0).unwrap();
     }
     let records = log.read(0, 8 << 20, true, log.log_end_offset()).unwrap().bytes;

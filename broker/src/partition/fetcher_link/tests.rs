@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, Operation};
+use jackdaw_storage::{Buffering, LogConfig, LogDir, LogDirOptions, Operation};
 
 use super::*;
 use crate::partition::Flusher;
@@ -26,7 +26,7 @@ fn unsynced_replica(like: &Partition, is_stalled: Arc<AtomicBool>) -> (tempfile:
     let log = dir.create("t", like.topic_id(), 0, LogConfig::default()).unwrap();
     let mut records = BatchBuilder::new(Codec::None);
     records.push(1, None, Some(b"x"), &[]);
-    log.append_as_follower(0, &[Batch::check(records.build()).unwrap()], 1).unwrap();
+    log.append_as_follower(0, &[Batch::check(records.build()).unwrap()], Buffering::Off, 1).unwrap();
     let flusher = Flusher::start(dir, Arc::new(Clock::new())).unwrap();
     (temp, Partition::new(like.topic().clone(), like.topic_id(), 0, log, like.topic_config(), flusher))
 }

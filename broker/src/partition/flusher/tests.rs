@@ -3,7 +3,7 @@
 use jackdaw_broker_core::config::{Config, ConfigSources, TopicConfig};
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, LogDirOptions, Origin};
+use jackdaw_storage::{Append, AppendOptions, LogDirOptions, Origin};
 use uuid::Uuid;
 
 use super::*;
@@ -15,7 +15,12 @@ fn append(partition: &Partition) {
     builder.push(1, None, Some(b"x"), &[]);
     let batch = Batch::check(builder.build()).unwrap();
     let mut out = Vec::new();
-    partition.log().append(&[Append { batch: &batch, origin: Origin::Client, leader_epoch: 0 }], 1, &mut out);
+    partition.log().append(
+        &[Append { batch: &batch, origin: Origin::Client, leader_epoch: 0 }],
+        AppendOptions::default(),
+        1,
+        &mut out,
+    );
     out.remove(0).unwrap();
 }
 

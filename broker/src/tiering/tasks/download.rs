@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::records::{Batch, filler};
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AbortedTxn, AppendError, Log};
 use jackdaw_tiered::{PartitionId, View};
 
@@ -119,7 +120,7 @@ impl Downloader<'_> {
         self.change(|log| {
             let start = head.log_start.max(log.log_start_offset());
             if (log.log_start_offset(), log.log_end_offset()) != (start, start) {
-                log.restart_at(start, start)?;
+                log.restart_at(start, start, Reason::Diverged)?;
             }
             self.set(Download::Whole);
             Ok(())

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use jackdaw_broker_core::metadata::features::is_drill;
 use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use jackdaw_storage::Log;
+use jackdaw_storage::discard::Reason;
 
 use crate::broker::Broker;
 use crate::coordinator::batches::{self, BATCH_OVERHEAD};
@@ -104,7 +105,7 @@ impl Reloader<'_> {
             let (start, end) = (log.log_start_offset(), log.log_end_offset());
             let batches = self.pack(&records, start, now_ms)?;
             if start < end {
-                log.restart_at(start, start)?;
+                log.restart_at(start, start, Reason::Diverged)?;
             }
             partition.append_as_follower(self.epoch, &batches, now_ms)?;
             if start < end || !records.is_empty() {

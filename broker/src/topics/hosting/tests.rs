@@ -11,7 +11,7 @@ use jackdaw_broker_core::controller::testing::{far_epoch, registered, registrati
 use jackdaw_broker_core::metadata::catalog::{AddPartitions, Catalog};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record, Registration};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin};
 use uuid::Uuid;
 
 use super::*;
@@ -149,7 +149,12 @@ fn append(log: &Log, leader_epoch: i32) {
     builder.push(1, None, Some(b"x"), &[]);
     let batch = Batch::check(builder.build()).unwrap();
     let mut results = Vec::new();
-    log.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Client }], 1, &mut results);
+    log.append(
+        &[Append { batch: &batch, leader_epoch, origin: Origin::Client }],
+        AppendOptions::default(),
+        1,
+        &mut results,
+    );
     results.remove(0).unwrap();
 }
 

@@ -7,6 +7,7 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
+use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{LogDir, LogDirOptions, Operation, Origin};
 
 use super::*;
@@ -93,7 +94,7 @@ async fn a_move_begins_again_when_the_log_is_cut_where_it_parts_from_its_leaders
     let to = topics.dirs().iter().find(|dir| !Arc::ptr_eq(dir, &from)).unwrap();
     topics.move_partition("t", 0, &path(to)).unwrap();
     let log = partition.log().clone();
-    log.truncate_to(1).unwrap();
+    log.truncate_to(1, Reason::Diverged).unwrap();
     is_moved(&partition, to).await;
     assert_eq!(partition.log().log_end_offset(), 1);
     running.stop().await;

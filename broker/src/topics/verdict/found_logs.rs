@@ -262,7 +262,7 @@ fn truncate_diverged(log: &Log, kept: &Log, image: &Image) -> bool {
     }
     let last_uncertain = losses::last_uncertain_election(image, kept.topic_id(), log.partition());
     // A quarantined log becomes a stray instead.
-    log.quarantine().is_none() && log.truncate_for(end, divergence_reason(log, end, last_uncertain)).is_ok()
+    log.quarantine().is_none() && log.truncate_to(end, divergence_reason(log, end, last_uncertain)).is_ok()
 }
 
 /// If `kept` starts after the end of `log`, nothing shows that they had the same records. `retention.bytes` may have counted only others,
@@ -277,7 +277,7 @@ fn discard_passed(log: &Log, kept: &Log, topic: &TopicImage, config: &Config) ->
         return true;
     }
     log.update_config(config);
-    log.restart_at(start, start).is_ok()
+    log.restart_at(start, start, Reason::Diverged).is_ok()
 }
 
 /// Whether nothing is lost without `log`, which does not diverge from `kept`.

@@ -16,7 +16,7 @@ use crate::swap::remove_leftovers;
 use crate::walk::{Walker, Want};
 
 impl Log {
-    /// Does as much of [`Log::truncate_for`] (with `restarts`, of [`Log::restart_for`]) as needs no free disk space. Returns
+    /// Does as much of [`Log::truncate_to`] (with `restarts`, of [`Log::restart_at`]) as needs no free disk space. Returns
     /// whether the log became shorter.
     ///
     /// The log is truncated after its last batch below `offset`. If all batches should be removed, the first one is kept, and

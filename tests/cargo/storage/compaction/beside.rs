@@ -70,9 +70,9 @@ fn a_round_goes_on_with_what_is_left_when_the_front_of_the_log_is_dropped() {
         let dir = open(temp.path(), &config);
         let log = create(&dir, &config);
         write(&log, 20);
-        let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+        let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
         let mut hooks = Dropping { log: Arc::clone(&log), asked_before: 0, drop_front: Some(drop_front) };
-        let done = log.compact(&dirty, &mut memory(), &mut hooks, NOW).unwrap();
+        let done = log.compact(&dirty, None, &mut memory(), &mut hooks, NOW).unwrap();
         assert!(hooks.drop_front.is_none(), "nothing was dropped meanwhile");
         assert_eq!((log.log_start_offset(), done.clean_until), (4, 16));
         let left: Vec<i64> = rows(&log).iter().map(|row| row.0).collect();
@@ -96,11 +96,11 @@ fn a_transaction_whose_end_is_dropped_meanwhile_says_nothing_of_the_next_one_of_
     put(&log, "d", &large);
     log.set_high_watermark(i64::MAX);
     assert_eq!(log.segment_count(), 4);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
     // The keys are learned, and of the first segment everything stays.
     let drop_front: DropFront = |log| assert_eq!(log.delete_records_before(4).unwrap(), 4);
     let mut hooks = Dropping { log: Arc::clone(&log), asked_before: 3, drop_front: Some(drop_front) };
-    log.compact(&dirty, &mut memory(), &mut hooks, NOW).unwrap();
+    log.compact(&dirty, None, &mut memory(), &mut hooks, NOW).unwrap();
     assert!(hooks.drop_front.is_none(), "nothing was dropped meanwhile");
     let left: Vec<i64> = rows(&log).iter().map(|row| row.0).collect();
     assert_eq!(left, [4, 5, 7]);
@@ -126,11 +126,11 @@ fn a_round_gives_up_where_the_log_was_cut_and_written_otherwise_since_it_was_loo
         put(&log, "a", "committed");
         seal(&log);
         seal(&log);
-        let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-        log.truncate_to(1).unwrap();
+        let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+        log.truncate(1).unwrap();
         write(&log);
         let before = read_all(&log);
-        let done = log.compact(&dirty, &mut memory(), &mut Free, NOW);
+        let done = log.compact(&dirty, None, &mut memory(), &mut Free, NOW);
         assert!(matches!(done, Err(CompactError::Interrupted)), "{done:?}");
         assert_eq!(read_all(&log), before);
     }
@@ -146,14 +146,14 @@ fn a_round_learns_the_keys_that_were_written_below_the_dirty_part_since_the_log_
     seal(&log);
     compact_once(&log, NOW).unwrap();
     seal(&log);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
     assert_eq!((dirty.first_dirty_offset, dirty.first_uncleanable_offset), (5, 7));
-    log.truncate_to(1).unwrap();
+    log.truncate(1).unwrap();
     for key in ["c", "c", "b", "b", "b", "b", "b"] {
         put(&log, key, &"x".repeat(300));
     }
     log.set_high_watermark(i64::MAX);
-    log.compact(&dirty, &mut memory(), &mut Free, NOW).unwrap();
+    log.compact(&dirty, None, &mut memory(), &mut Free, NOW).unwrap();
     let left: Vec<i64> = rows(&log).iter().map(|row| row.0).collect();
     assert_eq!(left, [0, 2, 6, 7]);
 }
@@ -175,8 +175,8 @@ fn a_round_gives_up_when_the_log_is_not_to_be_compacted_any_more() {
     let dir = open(temp.path(), &config);
     let log = create(&dir, &config);
     write(&log, 20);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    let done = log.compact(&dirty, &mut memory(), &mut Keeping(Arc::clone(&log)), NOW);
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    let done = log.compact(&dirty, None, &mut memory(), &mut Keeping(Arc::clone(&log)), NOW);
     assert!(matches!(done, Err(CompactError::Interrupted)), "{done:?}");
     assert_eq!(rows(&log).len(), 20);
 }
@@ -232,9 +232,9 @@ fn a_crash_while_segments_are_replaced_finds_them_though_somebody_wants_to_drop_
         let _ = dropped.delete_records_before(24);
         let _ = end.send(());
     });
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
     let mut hooks = Writing(Some(Arc::clone(&log)));
-    assert!(log.compact(&dirty, &mut memory(), &mut hooks, NOW).is_err());
+    assert!(log.compact(&dirty, None, &mut memory(), &mut hooks, NOW).is_err());
     dropper.join().unwrap();
     drop((log, dir));
     let dir = open(temp.path(), &config);
@@ -250,14 +250,14 @@ fn a_log_that_has_moved_is_compacted_in_its_new_directory_alone() {
     put(&log, "a", "1");
     put(&log, "a", "2");
     seal(&log);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
     let copy = to.begin_move(&log).unwrap();
     while copy.copy(1000).unwrap() > 0 {}
     let moved = copy.take_over(|_| {}).unwrap();
     drop(copy);
     // The old one is there for a while, for those who still read it.
-    assert_eq!(log.compaction_candidate(NOW).unwrap(), None);
-    let done = log.compact(&dirty, &mut memory(), &mut Free, NOW);
+    assert_eq!(log.compaction_candidate(NOW, None).unwrap(), None);
+    let done = log.compact(&dirty, None, &mut memory(), &mut Free, NOW);
     assert!(matches!(done, Err(CompactError::Interrupted)), "{done:?}");
     compact_once(&moved, NOW).unwrap();
     assert_eq!(short(&moved), expected(&[(1, "a", "2")]));

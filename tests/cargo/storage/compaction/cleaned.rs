@@ -32,10 +32,10 @@ fn a_cut_that_found_no_room_for_the_cleaned_offset_lowers_it_at_the_next_try() {
     seal(&log);
     let until = compact_once(&log, NOW).unwrap().clean_until;
     is_full.store(true, Ordering::SeqCst);
-    log.truncate_to(until - 1).unwrap_err();
+    log.truncate(until - 1).unwrap_err();
     is_full.store(false, Ordering::SeqCst);
     assert!(dir.probe_space());
-    log.truncate_to(until - 1).unwrap();
+    log.truncate(until - 1).unwrap();
     let file = temp.path().join("cleaner-offset-checkpoint");
     assert_eq!(bytes_of(&file), format!("0\n1\n{TOPIC} 0 {}\n", until - 1).as_bytes());
 }
@@ -99,14 +99,14 @@ fn a_batch_stores_a_higher_cleaned_offset_at_its_end_and_a_lower_one_at_once() {
         put(&log, "a", "1");
         seal(&log);
         dir.begin_compactions(std::slice::from_ref(&log), &|_| false).unwrap();
-        let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-        log.compact_in_batch(&dirty, None, &mut memory(), &mut Free, NOW).unwrap().clean_until
+        let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+        log.compact(&dirty, None, &mut memory(), &mut Free, NOW).unwrap().clean_until
     };
     let first = compact();
     assert_eq!((log.cleaned_offset(), stored()), (Some(first), None));
     dir.end_compactions().unwrap();
     assert_eq!(stored(), line(first));
     assert!(compact() > first);
-    log.truncate_to(first - 1).unwrap();
+    log.truncate(first - 1).unwrap();
     assert_eq!(stored(), line(first - 1));
 }

@@ -95,7 +95,7 @@ fn a_log_that_is_deleted_while_an_index_is_made_again_takes_no_directory_offline
     disk.begin(move || same_dir.delete(&same).unwrap());
     let _ = log.read(0, 1000, true, 3); // either answer is right
     disk.end();
-    assert!(dir.is_online(), "{:?}", dir.offline_reason());
+    assert!(dir.is_online(), "{:?}", dir.checkpoint());
 }
 
 /// A disk on which something else begins with the next read of a segment's data. If it writes a time index, the reader

@@ -5,6 +5,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::*;
+use jackdaw_storage::Buffering;
 
 /// Batches of one to four records, of few keys and times that wander.
 fn fill(log: &Log, random: &mut StdRng) {
@@ -113,7 +114,7 @@ fn a_key_is_found_though_the_next_record_that_is_left_comes_billions_of_offsets_
     put(&log, "old", "value");
     for (offset, key) in [(MIDDLE, "middle"), (FAR, "new")] {
         let sent = sent_at(offset, &keyed(Codec::None, &[(key, Some("value"))]));
-        log.append_as_follower(0, &[sent], NOW).unwrap();
+        log.append_as_follower(0, &[sent], Buffering::Off, NOW).unwrap();
     }
     seal(&log);
     let expected = expected(&[(0, "old", "value"), (MIDDLE, "middle", "value"), (FAR, "new", "value")]);

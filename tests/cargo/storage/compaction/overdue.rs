@@ -27,10 +27,10 @@ fn an_idle_segment_is_rolled_once_and_again_after_an_append_or_a_truncation() {
     put(&log, "a", "1");
     put(&log, "a", "2");
     assert_eq!(segments_after(&dir, [5000, 5001, HOUR]), [1, 2, 2]);
-    assert!(log.compaction_candidate(NOW + 5001).unwrap().unwrap().is_due(1.0));
+    assert!(log.compaction_candidate(NOW + 5001, None).unwrap().unwrap().is_due(1.0));
     put(&log, "a", "3");
     assert_eq!(segments_after(&dir, [HOUR]), [3]);
-    log.truncate_to(1).unwrap();
+    log.truncate(1).unwrap();
     assert_eq!(segments_after(&dir, [0, HOUR]), [1, 2]);
 }
 

@@ -152,14 +152,14 @@ impl History {
 
     fn compact(&mut self) {
         self.log.set_high_watermark(i64::MAX);
-        let Some(dirty) = self.log.compaction_candidate(self.now).unwrap() else { return };
+        let Some(dirty) = self.log.compaction_candidate(self.now, None).unwrap() else { return };
         if self.rng.random_bool(0.2) {
             self.log.set_cleaned_offset(0).unwrap(); // as if its file had been lost
         }
         let map_bytes = if self.rng.random_bool(0.5) { 1 << 20 } else { 100 };
         let mut memory = CleanerMemory::new(map_bytes, 0.9, self.rng.random_range(0..9000));
         if dirty.cleanable_bytes > 0 {
-            let done = self.log.compact(&dirty, &mut memory, &mut Free, self.now).unwrap();
+            let done = self.log.compact(&dirty, None, &mut memory, &mut Free, self.now).unwrap();
             self.log.set_cleaned_offset(done.clean_until).unwrap();
         }
     }

@@ -22,8 +22,8 @@ fn config() -> LogConfig {
 /// One round of a replicated log, with new records in its dirty part.
 fn round(log: &Log, now_ms: i64, may_remove: &dyn Fn(i64, i64) -> bool) -> Result<Compacted, CompactError> {
     seal(log);
-    let dirty = log.compaction_candidate(now_ms).unwrap().unwrap();
-    log.compact_replica(&dirty, may_remove, &mut memory(), &mut Free, now_ms)
+    let dirty = log.compaction_candidate(now_ms, None).unwrap().unwrap();
+    log.compact(&dirty, Some(may_remove), &mut memory(), &mut Free, now_ms)
 }
 
 /// Writes a tombstone and a marker without records, whose delete horizon is `NOW + 1000`.

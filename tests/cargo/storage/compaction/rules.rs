@@ -19,7 +19,7 @@ fn of_each_key_the_last_record_stays_at_its_offset() {
     assert_eq!((log.log_end_offset(), log.log_start_offset()), (end, 0));
     assert!(done.bytes_out < done.bytes_in && done.records_out < done.records_in);
     assert_eq!(log.cleaned_offset(), Some(done.clean_until));
-    assert_eq!(log.compaction_candidate(NOW).unwrap().unwrap().cleanable_bytes, 0);
+    assert_eq!(log.compaction_candidate(NOW, None).unwrap().unwrap().cleanable_bytes, 0);
     // A read from an offset that is gone begins at the next one there is.
     assert_eq!(log.read(0, 1000, true, end).unwrap().first_offset, 3);
 }
@@ -31,14 +31,14 @@ fn the_active_segment_and_what_is_not_committed_are_left_alone() {
     let log = create(&dir, &compacted());
     put(&log, "a", "1");
     put(&log, "a", "2");
-    assert!(log.compaction_candidate(NOW).unwrap().is_none(), "there is only an active segment");
+    assert!(log.compaction_candidate(NOW, None).unwrap().is_none(), "there is only an active segment");
     seal(&log);
     let committed = log.log_end_offset();
     put(&log, "a", "3");
     for i in 0..20 {
         put(&log, "a", &format!("{i}{}", "y".repeat(200)));
     }
-    let found = log.compaction_candidate(NOW).unwrap().unwrap();
+    let found = log.compaction_candidate(NOW, None).unwrap().unwrap();
     assert!(found.first_uncleanable_offset <= committed, "the high watermark bounds it");
     compact_once(&log, NOW).unwrap();
     let left = short(&log);
@@ -55,7 +55,7 @@ fn records_younger_than_the_min_lag_stay_and_those_older_than_the_max_lag_make_i
     put(&log, "a", "1");
     put(&log, "a", "2");
     seal(&log);
-    let found = |now| log.compaction_candidate(now).unwrap().unwrap();
+    let found = |now| log.compaction_candidate(now, None).unwrap().unwrap();
     assert_eq!(found(NOW + 999).cleanable_bytes, 0);
     assert!(found(NOW + 1000).cleanable_bytes > 0);
     compact_once(&log, NOW + 1000).unwrap();
@@ -78,7 +78,7 @@ fn an_additional_lag_holds_the_segments_from_its_offset_on_until_it_has_passed()
         log.log_end_offset() - 1
     });
     let end =
-        |now, offset| log.compaction_candidate_with_lag(now, offset, 1000).unwrap().unwrap().first_uncleanable_offset;
+        |now, offset| log.compaction_candidate(now, Some((offset, 1000))).unwrap().unwrap().first_uncleanable_offset;
     assert_eq!([second - 1, second, third].map(|offset| end(NOW + 999, offset)), [0, second, third]);
     assert_eq!(end(NOW + 1000, 0), third);
 }
@@ -122,8 +122,8 @@ fn the_delete_retention_of_a_tombstone_begins_with_the_round_that_takes_the_earl
     let mut small = CleanerMemory::new(100, 0.9, 4096);
     let of_a = || short(&log).into_iter().filter(|row| row.1 == "a").collect::<Vec<_>>();
     let mut compact = |now_ms| {
-        let dirty = log.compaction_candidate(now_ms).unwrap().unwrap();
-        log.compact(&dirty, &mut small, &mut Free, now_ms).unwrap();
+        let dirty = log.compaction_candidate(now_ms, None).unwrap().unwrap();
+        log.compact(&dirty, None, &mut small, &mut Free, now_ms).unwrap();
     };
     compact(NOW);
     assert_eq!(of_a(), expected(&[(0, "a", "1"), (21, "a", "-")]));
@@ -265,7 +265,7 @@ fn the_last_batch_before_the_uncleanable_offset_stays_so_that_readers_come_by() 
         put(&log, "filler", &"x".repeat(100));
     }
     log.set_high_watermark(i64::MAX);
-    let bound = log.compaction_candidate(NOW).unwrap().unwrap().first_uncleanable_offset;
+    let bound = log.compaction_candidate(NOW, None).unwrap().unwrap().first_uncleanable_offset;
     // The key's last record is the one before the bound: it is overwritten beyond, out of the round's sight.
     compact_once(&log, NOW).unwrap();
     let last = batches(&log).into_iter().find(|b| b.header().last_offset() + 1 == bound).unwrap();
@@ -294,11 +294,11 @@ fn keys_that_do_not_fit_the_map_take_several_rounds() {
     let mut small = CleanerMemory::new(12_000, 0.9, 4096);
     let (mut rounds, mut until) = (0, 0);
     loop {
-        let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+        let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
         if dirty.first_dirty_offset >= dirty.first_uncleanable_offset {
             break;
         }
-        let done = log.compact(&dirty, &mut small, &mut Free, NOW).unwrap();
+        let done = log.compact(&dirty, None, &mut small, &mut Free, NOW).unwrap();
         assert!(done.clean_until > until, "every round gets further");
         until = done.clean_until;
         log.set_cleaned_offset(until).unwrap();
@@ -336,20 +336,20 @@ fn a_round_gives_up_when_the_log_is_cut_or_deleted_or_the_broker_stops() {
     }
     seal(&log);
     let before = rows(&log);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    let stopped = log.compact(&dirty, &mut memory(), &mut Stop, NOW);
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    let stopped = log.compact(&dirty, None, &mut memory(), &mut Stop, NOW);
     assert!(matches!(stopped, Err(CompactError::Interrupted)));
     assert_eq!(rows(&log), before);
     // One that is made to wait for ever gives up for the truncation, and for the deletion.
     let wait = |sender| {
-        let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-        log.compact(&dirty, &mut memory(), &mut Wait(sender), NOW)
+        let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+        log.compact(&dirty, None, &mut memory(), &mut Wait(sender), NOW)
     };
     std::thread::scope(|scope| {
         let (sender, waits) = std::sync::mpsc::channel();
         let waiting = scope.spawn(move || wait(sender));
         waits.recv().unwrap();
-        log.truncate_to(log.log_end_offset() - 1).unwrap();
+        log.truncate(log.log_end_offset() - 1).unwrap();
         assert!(matches!(waiting.join().unwrap(), Err(CompactError::Interrupted)));
         let (sender, waits) = std::sync::mpsc::channel();
         let waiting = scope.spawn(move || wait(sender));
@@ -379,8 +379,8 @@ fn the_throttle_hears_of_every_byte_that_is_read_and_written_while_it_is_early_e
     }
     seal(&log);
     let mut count = Count(Vec::new());
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    let done = log.compact(&dirty, &mut memory(), &mut count, NOW).unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    let done = log.compact(&dirty, None, &mut memory(), &mut count, NOW).unwrap();
     let (told, step) = (count.0.iter().sum::<u64>(), 128 << 10);
     let all = done.map_bytes + done.bytes_in + done.bytes_out;
     assert!((all - 2 * step..=all).contains(&told), "{told} of {all}");
@@ -402,8 +402,8 @@ fn a_damaged_batch_ends_the_round_and_changes_nothing() {
     let mut bytes = bytes_of(&file).to_vec();
     bytes[130] ^= 1;
     std::fs::write(&file, &bytes).unwrap();
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    let error = log.compact(&dirty, &mut memory(), &mut Free, NOW).unwrap_err();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    let error = log.compact(&dirty, None, &mut memory(), &mut Free, NOW).unwrap_err();
     assert!(matches!(error, CompactError::Damaged { .. }), "{error}");
     assert!(error.to_string().contains("CRC"), "{error}");
     assert_eq!(bytes_of(&file), bytes);
@@ -434,8 +434,8 @@ fn a_batch_that_nobody_can_read_stays_with_what_its_keys_had_before_and_the_rest
         [foreign, one_more, huge].iter().map(|batch| append(&log, batch).unwrap().base_offset).collect();
     put(&log, "b", "last");
     seal(&log);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-    let done = log.compact(&dirty, &mut memory(), &mut Free, NOW).unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+    let done = log.compact(&dirty, None, &mut memory(), &mut Free, NOW).unwrap();
     assert_eq!(done.unreadable, 3);
     assert_eq!(log.cleaned_offset(), Some(done.clean_until), "known before anybody can cut the log");
     let left: Vec<i64> = batches(&log).iter().map(|batch| batch.header().base_offset()).take(5).collect();
@@ -496,7 +496,7 @@ fn the_cleaner_is_shown_a_log_only_while_a_sealed_segment_is_dirty() {
     seal(&log);
     seal(&plain);
     assert_eq!((shown(), shown()), (1, 1), "until it was compacted");
-    while log.compaction_candidate(NOW).unwrap().is_some_and(|dirty| dirty.cleanable_bytes > 0) {
+    while log.compaction_candidate(NOW, None).unwrap().is_some_and(|dirty| dirty.cleanable_bytes > 0) {
         compact_once(&log, NOW).unwrap();
     }
     assert_eq!(shown(), 0, "nothing is dirty");
@@ -509,7 +509,7 @@ fn the_cleaner_is_shown_a_log_only_while_a_sealed_segment_is_dirty() {
     assert_eq!(shown(), 2, "a policy changed");
     compact_once(&log, NOW).unwrap();
     assert_eq!(shown(), 1);
-    log.truncate_to(1).unwrap();
+    log.truncate(1).unwrap();
     seal(&log);
     assert_eq!(shown(), 2, "it was cut, and grew again");
     drop((log, plain));
@@ -532,7 +532,7 @@ fn the_cleaned_offset_survives_a_restart_and_goes_with_its_log() {
     let dir = open(temp.path(), &compacted());
     let log = only_log(&dir);
     assert_eq!(log.cleaned_offset(), Some(until));
-    log.truncate_to(until - 1).unwrap();
+    log.truncate(until - 1).unwrap();
     assert_eq!(log.cleaned_offset(), Some(until - 1));
     assert_eq!(bytes_of(&file), format!("0\n1\n{TOPIC} 0 {}\n", until - 1).as_bytes());
     dir.delete(&log).unwrap();
@@ -565,7 +565,7 @@ fn a_cut_far_within_a_gap_leaves_a_log_that_the_next_start_takes_as_it_is() {
     let dir = open(temp.path(), &compacted());
     let log = only_log(&dir);
     assert_eq!(short(&log), expected(&[(0, "a", "1"), (FAR, "b", "1")]));
-    log.truncate_to(FAR - 1).unwrap();
+    log.truncate(FAR - 1).unwrap();
     let end = log.log_end_offset();
     log.flush().unwrap();
     dir.checkpoint().unwrap();

@@ -112,8 +112,8 @@ impl Case {
     }
 
     fn compact(&self, hooks: &mut dyn CompactionHooks) -> Result<Compacted, CompactError> {
-        let dirty = self.log.compaction_candidate(NOW).unwrap().unwrap();
-        self.log.compact(&dirty, &mut CleanerMemory::new(1 << 20, 0.9, 512 << 10), hooks, NOW)
+        let dirty = self.log.compaction_candidate(NOW, None).unwrap().unwrap();
+        self.log.compact(&dirty, None, &mut CleanerMemory::new(1 << 20, 0.9, 512 << 10), hooks, NOW)
     }
 
     fn holds(&self, bytes: &[u8]) -> bool {

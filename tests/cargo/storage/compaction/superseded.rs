@@ -23,8 +23,9 @@ fn the_same_records_stay_however_many_offsets_have_a_bit() {
             let all = rows(&log);
             let last: std::collections::HashMap<_, _> = all.iter().map(|row| (&row.1, row.0)).collect();
             let wanted: Vec<Row> = all.iter().filter(|row| last[&row.1] == row.0).cloned().collect();
-            let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
-            let done = log.compact(&dirty, &mut CleanerMemory::new(map_bytes, 0.9, 4096), &mut Free, NOW).unwrap();
+            let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
+            let done =
+                log.compact(&dirty, None, &mut CleanerMemory::new(map_bytes, 0.9, 4096), &mut Free, NOW).unwrap();
             assert_eq!(done.clean_until, dirty.first_uncleanable_offset);
             assert_eq!(rows(&log), wanted, "{map_bytes} {codec}");
         }

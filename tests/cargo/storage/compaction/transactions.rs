@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 
 use jackdaw_protocol::records::EndTransactionMarker;
-use jackdaw_storage::{Append, Origin};
+use jackdaw_storage::{Append, AppendOptions, Origin};
 
 use super::*;
 
 fn append_as(log: &Log, batch: &Batch, origin: Origin) -> i64 {
     let mut out = Vec::new();
-    log.append(&[Append { batch, leader_epoch: 0, origin }], NOW, &mut out);
+    log.append(&[Append { batch, leader_epoch: 0, origin }], AppendOptions::default(), NOW, &mut out);
     out.pop().unwrap().unwrap().base_offset
 }
 
@@ -109,7 +109,7 @@ fn an_open_transaction_is_not_cleaned_and_one_across_segments_is_judged_as_a_who
     put(&log, "a", "1");
     begin(&log, 7, &[("a", "aborted")]);
     seal(&log);
-    let found = log.compaction_candidate(NOW).unwrap().unwrap();
+    let found = log.compaction_candidate(NOW, None).unwrap().unwrap();
     assert_eq!((found.first_uncleanable_offset, found.cleanable_bytes), (0, 0), "it is open");
     // Its marker lies in the active segment, beyond what is cleaned.
     seal(&log);
@@ -138,9 +138,9 @@ fn an_aborted_transaction_beyond_what_the_map_covers_stays_aborted() {
     }
     log.set_high_watermark(i64::MAX);
     let before = committed_rows(&log);
-    let dirty = log.compaction_candidate(NOW).unwrap().unwrap();
+    let dirty = log.compaction_candidate(NOW, None).unwrap().unwrap();
     let mut small = CleanerMemory::new(12_000, 0.9, 4096);
-    let done = log.compact(&dirty, &mut small, &mut Free, NOW).unwrap();
+    let done = log.compact(&dirty, None, &mut small, &mut Free, NOW).unwrap();
     assert!(done.clean_until < 400, "the map was full before the transaction");
     assert_eq!(committed_rows(&log), before);
     dir.close().unwrap();

@@ -104,7 +104,7 @@ impl Model {
                 let operations = operations + self.rng.random_range(0..14);
                 tell!(self, "  truncate to {to}, after {operations} operations");
                 self.disk.cut_power_after(operations);
-                let done = self.log.truncate_to(to).is_ok();
+                let done = self.log.truncate(to).is_ok();
                 if done {
                     self.cut_to(to);
                 } else {

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    Append, AppendError, Buffering, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Log, Origin, Pace,
-    StorageError, TxnCheck,
+    Append, AppendError, AppendOptions, Buffering, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Log,
+    Origin, Pace, StorageError,
 };
 use rand::Rng;
 
 use crate::model::Model;
 use crate::model::history::{Appended, Record, read_log, records_of};
-use crate::support::{bytes_of, data_files};
+use crate::support::{Diverge, Tasks, bytes_of, data_files};
 
 /// Nobody is throttled.
 struct Free;
@@ -151,7 +151,7 @@ impl Model {
             _ => Buffering::Off,
         };
         tell!(self, "  buffering {buffering:?}");
-        self.log.append_gated(&appends, (TxnCheck::None, None), buffering, self.made, &mut out);
+        self.log.append(&appends, AppendOptions { buffering, ..AppendOptions::default() }, self.made, &mut out);
         if buffering == Buffering::Deferred {
             self.deferred_from = Some(self.deferred_from.map_or(self.end, |from| from.min(self.end)));
         } else if out.iter().any(Result::is_ok) {
@@ -254,7 +254,7 @@ impl Model {
             1 => drop(self.dir().checkpoint()),
             2 => {
                 let to = self.cut_place();
-                if self.log.truncate_to(to).is_ok() {
+                if self.log.truncate(to).is_ok() {
                     tell!(self, "  truncated to {to} all the same");
                     self.cut_to(to);
                 }
@@ -316,20 +316,17 @@ impl Model {
     /// One round, as the broker's cleaner makes it; `None` if there is nothing to clean.
     pub(crate) fn try_compact(&mut self) -> Option<Result<Compacted, CompactError>> {
         self.log.set_high_watermark(self.end);
-        let dirty = self.log.compaction_candidate(self.made).unwrap()?;
+        let dirty = self.log.compaction_candidate(self.made, None).unwrap()?;
         if dirty.cleanable_bytes == 0 {
             return None;
         }
         let map_bytes = if self.rng.random_bool(0.7) { 1 << 20 } else { 100 };
         let mut memory = CleanerMemory::new(map_bytes, 0.9, self.rng.random_range(0..9000));
-        if map_bytes > 100 && self.end % 2 == 0 {
-            // As in a batch that a crash may end before its cleaned offsets are stored.
-            return Some(self.log.compact_in_batch(&dirty, None, &mut memory, &mut Free, self.made));
-        }
-        let done = self.log.compact(&dirty, &mut memory, &mut Free, self.made);
-        if let Ok(done) = &done {
+        let done = self.log.compact(&dirty, None, &mut memory, &mut Free, self.made);
+        // A crash may end a batch before its cleaned offsets are stored.
+        if done.is_ok() && (map_bytes == 100 || self.end % 2 != 0) {
             // If that fails, the next round begins where this one did.
-            let _ = self.log.set_cleaned_offset(done.clean_until);
+            let _ = self.dir().end_compactions();
         }
         Some(done)
     }
@@ -379,7 +376,7 @@ impl Model {
         let dir = self.dir.as_ref().unwrap();
         let (earlier, from) = (dir.discarded(), to.max(self.log.local_start_offset()));
         let removed = read_batches_from(&self.log, from);
-        self.log.truncate_to(to).unwrap();
+        self.log.truncate(to).unwrap();
         let entries = dir.discarded().into_iter().filter(|kept| !earlier.contains(kept));
         let kept: Vec<u8> = entries
             .flat_map(|kept| data_files(&dir.path().join(&*kept.name)))

@@ -15,7 +15,7 @@ use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_log_tools::copy::sync_dir;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    Append, Log, LogConfig, LogDir, LogDirOptions, Origin, UNFINISHED_IMPORT, has_unfinished_restore,
+    Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin, UNFINISHED_IMPORT, has_unfinished_restore,
 };
 use jackdaw_terminal::output::CliError;
 
@@ -105,7 +105,12 @@ fn write_records(log: &Log, records: impl Iterator<Item = KeyAndValue>, now_ms: 
         }
         let batch = Batch::check(builder.build())?;
         let mut results = Vec::new();
-        log.append(&[Append { batch: &batch, leader_epoch: 0, origin: Origin::Coordinator }], now_ms, &mut results);
+        log.append(
+            &[Append { batch: &batch, leader_epoch: 0, origin: Origin::Coordinator }],
+            AppendOptions::default(),
+            now_ms,
+            &mut results,
+        );
         for result in results {
             result?;
         }

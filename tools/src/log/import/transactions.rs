@@ -8,7 +8,7 @@ use jackdaw_log_tools::schema::{self, Topic};
 use jackdaw_log_tools::source::FoundPartition;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 use jackdaw_storage::inspect::{Check, FileKind, Item};
-use jackdaw_storage::{Append, Log, Origin, ProducerState, StorageError};
+use jackdaw_storage::{Append, AppendOptions, Log, Origin, ProducerState, StorageError};
 
 use super::ImportError;
 
@@ -108,6 +108,11 @@ pub(super) fn append(log: &Log, batch: Bytes, now_ms: i64) -> Result<(), Storage
     let batch = Batch::check(batch).map_err(|error| refused(error.to_string()))?;
     let leader_epoch = log.latest_epoch().unwrap_or(0);
     let mut results = Vec::new();
-    log.append(&[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }], now_ms, &mut results);
+    log.append(
+        &[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }],
+        AppendOptions::default(),
+        now_ms,
+        &mut results,
+    );
     results.into_iter().try_for_each(|result| result.map(|_| ())).map_err(|error| refused(error.to_string()))
 }

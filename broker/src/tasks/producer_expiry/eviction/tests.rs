@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_storage::AppendOptions;
 use jackdaw_storage::Origin;
 
 use super::*;
@@ -34,7 +35,7 @@ async fn idle_producers_are_evicted_first_and_active_ones_only_from_copied_logs(
     write(1, 15..100, 0);
     let usage = enforce(&[led], &[copied], 80, now_ms, false);
     assert_eq!((usage.entries, usage.capacity.free, usage.evicted_idle, usage.evicted_active), (80, 0, 0, 80));
-    assert!((10..70).all(|id| led.knows_producer(id)));
+    assert!((10..70).all(|id| led.producers().iter().any(|producer| producer.producer_id == id)));
 
     write(1, 100..200, 0);
     assert_eq!(enforce(&[led], &[copied], 80, now_ms + 1, false).capacity.free, 17, "copied logs leave a quarter");
@@ -55,13 +56,7 @@ async fn a_scan_does_not_wait_for_a_hung_append() {
         Ok(())
     };
     let append = jackdaw_storage::Append { batch: &batch, leader_epoch: 100, origin: Origin::Client };
-    log.append_gated(
-        &[append],
-        (jackdaw_storage::TxnCheck::None, Some(&gate)),
-        jackdaw_storage::Buffering::Off,
-        now_ms,
-        &mut results,
-    );
+    log.append(&[append], AppendOptions { gate: Some(&gate), ..AppendOptions::default() }, now_ms, &mut results);
     assert!(results[0].is_ok());
 }
 
