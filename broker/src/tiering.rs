@@ -40,7 +40,7 @@ use std::time::Duration;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::tiered::{Head, Series, Tiered};
 use jackdaw_tiered::copy_marker::CopyMarker;
-use jackdaw_tiered::{Error, PartitionId, Remote, Store, StoreConfig, View};
+use jackdaw_tiered::{Error, PartitionId, Purpose, Remote, Store, StoreConfig, View};
 use uuid::Uuid;
 
 use crate::diskless::Diskless;
@@ -105,7 +105,7 @@ pub fn store_config(config: &Config) -> Option<StoreConfig> {
 
 /// What a head refers to in the store; none if it is empty, or its manifest id is not of this release's format.
 pub fn view(topic_id: Uuid, partition: i32, head: &Head) -> Option<View> {
-    view_of(PartitionId { topic_id, partition }, head)
+    view_of(PartitionId::tiered(topic_id, partition), head)
 }
 
 /// Like [`view`], for backups too.
@@ -116,7 +116,10 @@ pub fn view_of(partition: PartitionId, head: &Head) -> Option<View> {
 
 /// The series that is stored under this id.
 pub fn series_of(id: PartitionId) -> Series {
-    if id.is_backup() { Series::Backup(id.index()) } else { Series::Tiered(id.index()) }
+    match id.purpose {
+        Purpose::Backup => Series::Backup(id.partition),
+        Purpose::Tiered => Series::Tiered(id.partition),
+    }
 }
 
 /// The head of the objects that are stored under this id.
@@ -127,7 +130,7 @@ pub fn head_of(tiered: &Tiered, id: PartitionId) -> Option<&Head> {
 /// The heads of tiered records and of backups, with the ids under which their objects are stored.
 pub fn heads_in_store(tiered: &Tiered) -> impl Iterator<Item = (PartitionId, &Head)> {
     tiered.all_heads().map(|(topic_id, series, head)| match series {
-        Series::Backup(partition) => (PartitionId::of_backup(topic_id, partition), head),
-        Series::Tiered(partition) => (PartitionId { topic_id, partition }, head),
+        Series::Backup(partition) => (PartitionId::backup(topic_id, partition), head),
+        Series::Tiered(partition) => (PartitionId::tiered(topic_id, partition), head),
     })
 }

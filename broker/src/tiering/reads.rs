@@ -83,7 +83,7 @@ fn tiered_view(partition: &Partition) -> Result<View, Error> {
     let local_start = log.local_start_offset();
     let view = partition.tier().head().filter(|head| head.end >= local_start).and_then(|head| {
         Some(View {
-            partition: PartitionId { topic_id: partition.topic_id(), partition: partition.index() },
+            partition: PartitionId::tiered(partition.topic_id(), partition.index()),
             manifest: head.manifest?.parse().ok()?,
             start_offset: head.log_start.max(log.log_start_offset()),
         })

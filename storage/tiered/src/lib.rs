@@ -63,7 +63,7 @@ pub use cache::CacheStats;
 pub use error::{Error, Result};
 pub use layout::envelope::{FORMAT, seal, unseal};
 pub use layout::manifest::{Manifest, PageRef};
-pub use layout::names::{Kind, ObjectId, PartitionId, TOPICS_DIR, parse_key, topic_dir};
+pub use layout::names::{Kind, ObjectId, PartitionId, Purpose, TOPICS_DIR, parse_key, topic_dir};
 pub use layout::segment::{EndState, SegmentRef};
 pub use layout::writer::NewSegment;
 pub use remote::{Records, Remote, View};

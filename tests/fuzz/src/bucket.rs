@@ -27,7 +27,7 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
     let batch = records::batch(Codec::None);
     let (segment, footer) = write_segment(&batch).expect("the batch is valid");
     let page = PageRef { id: ID, base_offset: 0, end_offset: segment.base_offset, bytes: 900, max_timestamp: 5 };
-    let partition = PartitionId { topic_id: Uuid::from_u128(7), partition: 1 };
+    let partition = PartitionId::tiered(Uuid::from_u128(7), 1);
     // Version 1, the checksum, one producer, and one earlier batch.
     let producers = [&[0, 1, 0, 0, 0, 0, 0, 0, 0, 1][..], &[0; 46], &[1], &[0; 24]].concat();
     vec![

@@ -51,7 +51,7 @@ async fn audit(bucket: &Store, cluster_id: Option<&str>, depth: Depth) -> Result
         partitions.retain(|it| !doubtful.contains(&it.id));
         partitions.extend(check(&remote, &newest, depth, |id| doubtful.contains(&id)).await);
     }
-    partitions.sort_by(|one, other| (&one.topic, one.id.index()).cmp(&(&other.topic, other.id.index())));
+    partitions.sort_by(|one, other| (&one.topic, one.id.partition).cmp(&(&other.topic, other.id.partition)));
     let referenced: HashSet<&String> = partitions.iter().filter_map(|it| it.keys.as_ref()).flatten().collect();
     let is_unread = |id: PartitionId| partitions.iter().any(|it| it.keys.is_none() && it.id == id);
     unreferenced.retain(|it| !referenced.contains(&it.key) && !parse_key(&it.key).is_some_and(|key| is_unread(key.0)));

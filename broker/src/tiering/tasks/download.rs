@@ -59,7 +59,7 @@ impl Downloader<'_> {
             return self.restart(&head).await;
         }
         let remote = self.broker.bucket_reader.as_ref().ok_or("remote.log.storage.url is not set on this broker")?;
-        let view = view_of(PartitionId::of_backup(partition.topic_id(), partition.index()), &head);
+        let view = view_of(PartitionId::backup(partition.topic_id(), partition.index()), &head);
         let view = view.ok_or("the manifest id in the metadata is not of this release's format")?;
         if end >= head.end {
             return self.end_transactions(remote, view, &head).await;

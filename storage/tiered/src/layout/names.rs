@@ -24,29 +24,40 @@ pub fn topic_dir(topic_id: Uuid) -> String {
 pub struct PartitionId {
     /// The id of its topic.
     pub topic_id: Uuid,
-    /// Its index in the topic. The bitwise complement of that stands for the partition's backup.
+    /// Which of its two series of objects is meant.
+    pub purpose: Purpose,
+    /// Its index in the topic.
     pub partition: i32,
 }
 
+/// What a partition's objects are for. Each purpose has its own directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub enum Purpose {
+    /// A copy of a log that is not tiered.
+    Backup,
+    /// The tiered records.
+    Tiered,
+}
+
 impl PartitionId {
+    /// The id under which the tiered records of a partition are stored.
+    pub const fn tiered(topic_id: Uuid, partition: i32) -> PartitionId {
+        PartitionId { topic_id, purpose: Purpose::Tiered, partition }
+    }
+
     /// The id under which the backup of a partition is stored.
-    pub fn of_backup(topic_id: Uuid, index: i32) -> PartitionId {
-        PartitionId { topic_id, partition: !index }
+    pub const fn backup(topic_id: Uuid, partition: i32) -> PartitionId {
+        PartitionId { topic_id, purpose: Purpose::Backup, partition }
     }
 
     /// Whether this is the backup of a partition.
     pub fn is_backup(&self) -> bool {
-        self.partition < 0
-    }
-
-    /// The partition's index in its topic, for a backup too.
-    pub fn index(&self) -> i32 {
-        self.partition.max(!self.partition)
+        self.purpose == Purpose::Backup
     }
 
     /// The directory that holds the partition's objects.
     pub fn dir(&self) -> String {
-        format!("{}/{}{}", topic_dir(self.topic_id), self.index(), if self.is_backup() { BACKUP_SUFFIX } else { "" })
+        format!("{}/{}{}", topic_dir(self.topic_id), self.partition, if self.is_backup() { BACKUP_SUFFIX } else { "" })
     }
 
     /// The key of one of the partition's objects.
@@ -145,10 +156,8 @@ impl FromStr for ObjectId {
 pub fn parse_key(key: &str) -> Option<(PartitionId, Kind, ObjectId)> {
     let mut parts = key.split('/').skip(1);
     let (topic_id, dir) = (parts.next()?.parse().ok()?, parts.next()?);
-    let partition = match dir.strip_suffix(BACKUP_SUFFIX) {
-        Some(index) => PartitionId::of_backup(topic_id, index.parse().ok()?),
-        None => PartitionId { topic_id, partition: dir.parse().ok()? },
-    };
+    let (purpose, index) = dir.strip_suffix(BACKUP_SUFFIX).map_or((Purpose::Tiered, dir), |it| (Purpose::Backup, it));
+    let partition = PartitionId { topic_id, purpose, partition: index.parse().ok().filter(|index| *index >= 0)? };
     let (id, extension) = parts.next()?.split_once('.')?;
     let kind = [Kind::Segment, Kind::Manifest, Kind::Page].into_iter().find(|kind| kind.extension() == extension)?;
     let id = id.parse().ok()?;

@@ -15,7 +15,7 @@ use super::segment::{EndState, Index, SegmentRef};
 use super::writer::{BLOCK_BYTES, NewSegment, SegmentWriter};
 use crate::error::{Error, Result};
 
-pub(crate) const PARTITION: PartitionId = PartitionId { topic_id: Uuid::from_u128(7), partition: 3 };
+pub(crate) const PARTITION: PartitionId = PartitionId::tiered(Uuid::from_u128(7), 3);
 const ID: ObjectId = ObjectId { owner: 1, leader_epoch: 2, generation: 3, nonce: 4 };
 
 /// A batch with one record of `len` bytes for each timestamp.
@@ -73,6 +73,10 @@ fn keys_parse_back_and_foreign_keys_do_not() {
         let id = ObjectId::new(0, -1, u64::MAX);
         assert_eq!(parse_key(&PARTITION.key(kind, id)), Some((PARTITION, kind, id)));
     }
+    let (backup, id) = (PartitionId::backup(PARTITION.topic_id, 3), ObjectId::new(1, 2, 3));
+    assert_eq!(backup.dir(), "topics/00000000-0000-0000-0000-000000000007/3-backup");
+    assert_eq!(parse_key(&backup.key(Kind::Page, id)), Some((backup, Kind::Page, id)));
+    assert_eq!(parse_key(&key.replace("/3/", "/-3/")), None);
     for foreign in [format!("{key}.bak"), format!("{key}/a"), format!("old-{key}"), key.replace("/3/", "/03/")] {
         assert_eq!(parse_key(&foreign), None, "{foreign}");
     }

@@ -7,7 +7,7 @@ use crate::SegmentRef;
 use crate::layout::tests::entry;
 use crate::mock::{Fault, MockS3, Op};
 
-const PARTITION: PartitionId = PartitionId { topic_id: Uuid::from_u128(7), partition: 0 };
+const PARTITION: PartitionId = PartitionId::tiered(Uuid::from_u128(7), 0);
 const TOKEN: Uuid = Uuid::from_u128(1);
 /// The metadata that the tests scan with.
 const AS_OF: CheckpointId = CheckpointId { owner: 1, version: 10 };

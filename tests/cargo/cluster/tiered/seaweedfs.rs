@@ -93,7 +93,7 @@ async fn check_multipart_object(store: Store) {
     };
     let data = (0..60).map(batch).collect::<Vec<_>>().concat();
     let (remote, id) = (Remote::new(store, 32 << 20), ObjectId::new(0, 0, 1));
-    let partition = PartitionId { topic_id: Uuid::new_v4(), partition: 0 };
+    let partition = PartitionId::tiered(Uuid::new_v4(), 0);
     let new = NewSegment {
         base_offset: 0,
         end_offset: 60,

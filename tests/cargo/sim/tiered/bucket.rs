@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use uuid::Uuid;
 
-pub(super) const PARTITION: PartitionId = PartitionId { topic_id: Uuid::from_u128(7), partition: 0 };
+pub(super) const PARTITION: PartitionId = PartitionId::tiered(Uuid::from_u128(7), 0);
 const TOKEN: Uuid = Uuid::from_u128(1);
 const CACHE_BYTES: usize = 16 << 20;
 

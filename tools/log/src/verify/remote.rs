@@ -49,7 +49,7 @@ impl LocalLogs {
 
     /// The local size, and the number of local offsets after the remote ones.
     fn compare(&self, remote: &RemotePartition) -> Option<(u64, i64)> {
-        let (bytes, end) = self.0.get(&(remote.id.topic_id, remote.id.index()))?;
+        let (bytes, end) = self.0.get(&(remote.id.topic_id, remote.id.partition))?;
         Some((*bytes, end.saturating_sub(remote.end_offset).max(0)))
     }
 }
@@ -66,7 +66,7 @@ pub(super) fn count(partitions: &[RemotePartition]) -> (usize, usize) {
 
 pub(super) fn print(url: &str, audit: &Audit, local: &LocalLogs, format: Format) -> io::Result<()> {
     for partition in &audit.partitions {
-        let name = format!("{}-{}", partition.topic, partition.id.index());
+        let name = format!("{}-{}", partition.topic, partition.id.partition);
         for problem in &partition.problems {
             let (kind, label) =
                 if bucket::is_damage(problem) { ("damage", "DAMAGED") } else { ("unread", "CANNOT READ") };
@@ -92,7 +92,7 @@ fn print_json(url: &str, audit: &Audit, local: &LocalLogs) -> io::Result<()> {
     for partition in &audit.partitions {
         let (local_bytes, not_uploaded) = local.compare(partition).unzip();
         output::write_json_line(&json!({
-            "type": "remote_partition", "topic": partition.topic, "partition": partition.id.index(),
+            "type": "remote_partition", "topic": partition.topic, "partition": partition.id.partition,
             "segments": partition.segments, "bytes": partition.bytes, "first_offset": partition.start_offset,
             "end_offset": partition.end_offset, "local_bytes": local_bytes, "offsets_not_uploaded": not_uploaded,
             "backup": partition.id.is_backup(), "damages": count(std::slice::from_ref(partition)).0,

@@ -190,7 +190,7 @@ impl Objects {
     }
 
     fn lose(&mut self, offsets: Range<i64>, reason: String) {
-        let (topic, partition) = (self.topic.clone(), self.id.index());
+        let (topic, partition) = (self.topic.clone(), self.id.partition);
         let start_offset = offsets.start.max(self.head.log_start);
         self.losses.push(Loss { topic, partition, start_offset, end_offset: offsets.end, reason });
     }

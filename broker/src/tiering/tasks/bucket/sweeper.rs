@@ -110,7 +110,7 @@ async fn round(broker: &Arc<Broker>, tiering: &Tiering, previous: Option<&Scan>)
 }
 
 fn committed(image: &Image, id: PartitionId) -> Committed {
-    let index = usize::try_from(id.index()).ok();
+    let index = usize::try_from(id.partition).ok();
     let leader_epoch = match (image.topic_by_id(id.topic_id), deleted_topics::get(image, id.topic_id)) {
         (Some(topic), _) => index.and_then(|index| Some(topic.partitions.get(index)?.leader_epoch)),
         // The deletion has ended the last leader's epoch.

@@ -118,7 +118,7 @@ impl Drop for PartitionUploader {
 
 impl PartitionUploader {
     pub(super) fn new(shared: Arc<Shared>, topic_id: Uuid, partition: i32) -> PartitionUploader {
-        PartitionUploader { shared, id: PartitionId { topic_id, partition } }
+        PartitionUploader { shared, id: PartitionId::tiered(topic_id, partition) }
     }
 
     /// Returns when nothing is left to upload, or this broker is no longer the one to upload it.

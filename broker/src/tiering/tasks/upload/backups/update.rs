@@ -103,7 +103,7 @@ impl Drop for Updater {
 impl Updater {
     pub(super) fn new(shared: Arc<Shared>, commits: Commits, partition: Arc<Partition>) -> Updater {
         partition.tier().with_backup(|it| (it.has_task, it.started_ms) = (true, Some(shared.broker.clock.now_ms())));
-        let id = PartitionId::of_backup(partition.topic_id(), partition.index());
+        let id = PartitionId::backup(partition.topic_id(), partition.index());
         Updater { shared, commits, id, leader_epoch: partition.leader_epoch(), partition }
     }
 
