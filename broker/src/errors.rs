@@ -172,7 +172,7 @@ pub fn append(error: &AppendError) -> Failure {
         AppendError::InvalidTimestamp { .. } => ResponseError::InvalidTimestamp,
         AppendError::TooLarge { .. } => ResponseError::MessageTooLarge,
         AppendError::LargerThanSegment { .. } => ResponseError::RecordListTooLarge,
-        AppendError::InvalidRecord { .. } => ResponseError::InvalidRecord,
+        AppendError::InvalidRecord { .. } | AppendError::ReadOnlyMirror => ResponseError::InvalidRecord,
         AppendError::Fenced { .. } => ResponseError::NotLeaderOrFollower,
         // Of a leader's batches only, which no client sends.
         AppendError::NotNext { .. } | AppendError::EpochFalls { .. } => unexpected(error),
@@ -198,7 +198,12 @@ pub fn storage(error: &StorageError) -> Failure {
         StorageError::Deleted { .. } => Failure::from(ResponseError::UnknownTopicOrPartition),
         // To be asked again: it is served, from another directory.
         StorageError::Moved { .. } => Failure::from(ResponseError::NotLeaderOrFollower),
-        StorageError::Io { .. } | StorageError::Corrupt { .. } => Failure::from(ResponseError::KafkaStorageError),
+        StorageError::Io { .. }
+        | StorageError::Corrupt { .. }
+        | StorageError::Evicted { .. }
+        | StorageError::Unloadable { .. }
+        | StorageError::StrayExists { .. }
+        | StorageError::CorruptTieredProducers { .. } => Failure::from(ResponseError::KafkaStorageError),
         StorageError::Truncated { .. } | StorageError::Exists { .. } | StorageError::BadName { .. } => {
             Failure::from(unexpected(error))
         }

@@ -442,8 +442,7 @@ impl Partition {
             return role.epoch;
         }
         if self.mirror.is_read_only() {
-            let rejected = AppendError::InvalidRecord { reason: "a mirror topic accepts no local writes" };
-            results.resize(first + batches.len(), Err(rejected));
+            results.resize(first + batches.len(), Err(AppendError::ReadOnlyMirror));
             return role.epoch;
         }
         // Without followers, consumers can read a record before it is synced. It is therefore written to the file at once, so

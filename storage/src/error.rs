@@ -79,6 +79,42 @@ pub enum StorageError {
         /// The name refused.
         name: String,
     },
+    /// Soft-deleted logs have lost records to an eviction while their undeletion was prepared.
+    #[error("cannot undelete logs in {}: some of their records were just evicted", dir.display())]
+    Evicted {
+        /// The log directory.
+        dir: Arc<Path>,
+    },
+    /// A log that was set aside cannot be loaded, although no file operation has failed.
+    #[error("cannot load {}: {cause}", path.display())]
+    Unloadable {
+        /// The log's directory.
+        path: Arc<Path>,
+        /// Why recovery has rejected it.
+        cause: Arc<OpenError>,
+    },
+    /// An empty log was not created, because a stray may have the partition's only records.
+    #[error(
+        "cannot create an empty log beside {}: this stray may be the only copy; its last leader epoch is {stray_epoch}, and \
+         that of the metadata is {metadata_epoch}. Restart with current metadata, or after `jackdaw cluster recover`. To start \
+         the partition empty, move the stray out of the log directory", path.display()
+    )]
+    StrayExists {
+        /// The stray's directory.
+        path: Arc<Path>,
+        /// The stray's last leader epoch; -1 if it has none.
+        stray_epoch: i32,
+        /// The partition's leader epoch in the metadata.
+        metadata_epoch: i32,
+    },
+    /// The producer snapshot from tiered storage, with which a log was to continue, cannot be decoded.
+    #[error("cannot continue {} after its tiered records: the producers in tiered storage are corrupt: {reason}", path.display())]
+    CorruptTieredProducers {
+        /// The log's directory.
+        path: Arc<Path>,
+        /// What is wrong with the snapshot.
+        reason: Arc<str>,
+    },
 }
 
 impl StorageError {
@@ -124,7 +160,11 @@ impl StorageError {
             | StorageError::Moved { .. }
             | StorageError::Truncated { .. }
             | StorageError::Exists { .. }
-            | StorageError::BadName { .. } => None,
+            | StorageError::BadName { .. }
+            | StorageError::Evicted { .. }
+            | StorageError::Unloadable { .. }
+            | StorageError::StrayExists { .. }
+            | StorageError::CorruptTieredProducers { .. } => None,
         }
     }
 }
@@ -296,6 +336,9 @@ pub enum AppendError {
         /// What is wrong with it.
         reason: &'static str,
     },
+    /// The partition belongs to a mirror topic, whose records come only from its source.
+    #[error("a mirror topic accepts no local writes")]
+    ReadOnlyMirror,
     /// The one who appends leads (or follows a leader) of an epoch that has ended: see [`Log::raise_fence`](crate::Log::raise_fence).
     #[error("leader epoch {epoch} is stale: the partition is in epoch {current}")]
     Fenced {

@@ -52,3 +52,20 @@ fn error_without_a_message_is_described_by_its_name_and_code() {
     assert_eq!(reason(74, None), "FencedLeaderEpoch (74)");
     assert_eq!(reason(74, Some("its own".to_owned())), "its own");
 }
+
+/// Clients retry on the first code, and give up on the second.
+#[test]
+fn a_log_that_cannot_be_provided_is_a_storage_error_and_a_write_to_a_mirror_is_an_invalid_record() {
+    let path = || std::path::Path::new("/data/orders-0").into();
+    let cause = jackdaw_storage::OpenError::BadFile { path: "partition.metadata".into(), reason: String::new() };
+    for error in [
+        StorageError::Evicted { dir: path() },
+        StorageError::Unloadable { path: path(), cause: cause.into() },
+        StorageError::StrayExists { path: path(), stray_epoch: 2, metadata_epoch: 1 },
+        StorageError::CorruptTieredProducers { path: path(), reason: "too short".into() },
+    ] {
+        let failure = append(&error.into());
+        assert_eq!((failure.error, failure.message), (ResponseError::KafkaStorageError, None));
+    }
+    assert_eq!(append(&AppendError::ReadOnlyMirror).error, ResponseError::InvalidRecord);
+}

@@ -39,8 +39,7 @@ impl LogDir {
     pub fn undelete(&self, logs: &[Undeleted], config: &Arc<LogConfig>) -> Result<Vec<Arc<Log>>, StorageError> {
         let (shared, disk) = (&self.shared, &self.shared.disk);
         if !shared.discarded.take(logs.iter().map(|log| &*log.kept)) {
-            let cause = std::io::Error::other("some of their records were just evicted");
-            return Err(StorageError::io("undelete logs in", disk.root(), cause));
+            return Err(StorageError::Evicted { dir: disk.root().into() });
         }
         let undelete = || {
             let returning = logs.iter().map(|log| self.prepare_undeleted(log)).collect::<Result<Vec<_>, _>>()?;
@@ -167,7 +166,7 @@ impl LogDir {
         });
         loaded.map(|loaded| Arc::new(loaded.log)).map_err(|error| match error {
             OpenError::Storage(error) => error,
-            error => StorageError::io("load", &log.path, std::io::Error::other(error.to_string())),
+            error => StorageError::Unloadable { path: (*log.path).into(), cause: Arc::new(error) },
         })
     }
 }

@@ -12,7 +12,7 @@ use crate::disk::unless_full;
 use crate::epochs::{Epoch, Epochs};
 use crate::error::{AppendError, StorageError};
 use crate::index::AbortedTxn;
-use crate::local_start::{LOCAL_START, LocalStart};
+use crate::local_start::LocalStart;
 use crate::producers::{Origin, decode_snapshot};
 use crate::retention::{Bounds, Facts, Hold, Plan, plan};
 use crate::segment::Segment;
@@ -147,9 +147,9 @@ impl Log {
     /// Fails without a change if a leader epoch above `leader_epoch` has begun ([`Log::raise_fence`]), or if the tiered producer
     /// snapshot is corrupt. Also fails if the disk fails or is full.
     pub fn restart_at_tiered(&self, leader_epoch: i32, log_start: i64, end: &Boundary) -> Result<(), AppendError> {
-        let producers = decode_snapshot(&end.producers).map_err(|error| {
-            let reason = format!("the producers in tiered storage are corrupt: {error}");
-            StorageError::io("write", &self.path.join(LOCAL_START), std::io::Error::other(reason))
+        let producers = decode_snapshot(&end.producers).map_err(|error| StorageError::CorruptTieredProducers {
+            path: Arc::clone(&self.path),
+            reason: error.to_string().into(),
         })?;
         let entries = end.epochs.iter().map(|entry| Epoch { epoch: entry.epoch, start_offset: entry.start_offset });
         let mut epochs = Epochs::from_entries(entries);
@@ -202,8 +202,9 @@ impl Log {
                 producer_epoch: producer.epoch,
                 coordinator_epoch: producer.coordinator_epoch.max(0),
             };
-            let batch = Batch::from_log(marker.to_batch(now_ms))
-                .map_err(|error| StorageError::io("write", &self.path, std::io::Error::other(error.to_string())))?;
+            let batch = Batch::from_log(marker.to_batch(now_ms)).map_err(|_| AppendError::InvalidRecord {
+                reason: "the marker of a tiered transaction is malformed",
+            })?;
             let mut results = Vec::new();
             self.append(
                 &[Append { batch: &batch, leader_epoch, origin: Origin::Coordinator }],

@@ -120,14 +120,11 @@ impl Hosting {
     fn check_no_stray(&self, topic: &TopicImage, index: i32) -> Result<(), StorageError> {
         for flusher in &self.dirs {
             if let Some((reach, path)) = flusher.dir().strays_of(topic.id, index)?.pop() {
-                let (own, known) = (reach.leader_epoch.unwrap_or(-1), topic.partitions[index as usize].leader_epoch);
-                let cause = std::io::Error::other(format!(
-                    "this stray may be the only copy; its last leader epoch is {own}, and that of the metadata is {known}. \
-                     Restart with current metadata, or after `jackdaw cluster recover`. To start the partition empty, move the \
-                     stray out of the log directory"
-                ));
-                let operation = "create an empty log beside";
-                return Err(StorageError::Io { operation, path: path.into(), source: Arc::new(cause) });
+                return Err(StorageError::StrayExists {
+                    path: path.into(),
+                    stray_epoch: reach.leader_epoch.unwrap_or(-1),
+                    metadata_epoch: topic.partitions[index as usize].leader_epoch,
+                });
             }
         }
         Ok(())
