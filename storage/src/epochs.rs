@@ -47,6 +47,7 @@ impl Epochs {
         }
         self.truncate_end(start_offset);
         self.0.push(Epoch { epoch, start_offset });
+        self.debug_assert_order();
         true
     }
 
@@ -65,10 +66,17 @@ impl Epochs {
         match self.0.first_mut() {
             Some(first) if first.start_offset < start_offset => {
                 first.start_offset = start_offset;
+                self.debug_assert_order();
                 true
             }
             _ => keep > 0,
         }
+    }
+
+    /// The binary searches need this order.
+    fn debug_assert_order(&self) {
+        let rises = |one: &Epoch, next: &Epoch| one.epoch < next.epoch && one.start_offset <= next.start_offset;
+        debug_assert!(self.0.is_sorted_by(rises), "the leader epochs are out of order: {:?}", self.0);
     }
 
     /// The epoch of the record at `offset`.

@@ -123,6 +123,8 @@ impl FileState {
 
     /// Writes a frame, and returns the write number to pass to `JournalFile::sync`.
     fn append(&mut self, disk: &Disk, file: &JournalFile, frame: &[u8]) -> Result<u64, StorageError> {
+        debug_assert!(self.is_open(), "a frame is written to a closed file");
+        debug_assert!(self.position + frame.len() as u64 <= self.limit, "a frame exceeds its file");
         self.first_period.get_or_insert_with(|| disk.period.load(Ordering::Relaxed));
         let start = self.position;
         self.position += frame.len() as u64;
@@ -372,6 +374,10 @@ impl Journal {
         mut state: MutexGuard<'_, State>,
         at: usize,
     ) -> Result<(), StorageError> {
+        debug_assert!(
+            !state.halves[at].has_frames() || state.earliest(FileState::has_frames) == Some(at),
+            "a file is reused before the one whose entries it may void"
+        );
         let half = &mut state.halves[at];
         half.is_closed = true;
         let (len, logs) =
@@ -389,6 +395,7 @@ impl Journal {
         let existing = self.state.lock().halves[at].file.clone();
         let file = existing.map_or_else(|| JournalFile::create(disk, &path(disk, at)).map(Arc::new), Ok)?;
         let mut state = self.state.lock();
+        debug_assert!(state.halves[at].is_closed, "a file accepts frames while it is reset");
         state.halves[at].file = Some(Arc::clone(&file));
         state.sequence += 1;
         let (salt, sequence) = (Uuid::new_v4().as_u64_pair().1, state.sequence);

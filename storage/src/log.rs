@@ -196,6 +196,22 @@ impl Writer {
             bytes_since_snapshot: 0,
         }
     }
+
+    /// Checks the invariants that hold while no batch is staged.
+    #[inline]
+    fn debug_assert_published(&self, log: &Log) {
+        log.offsets.debug_assert_order();
+        debug_assert_eq!(self.end, self.active.end(), "the active segment's end is not published");
+        debug_assert_eq!(self.end.offset, log.log_end_offset(), "the log end offset is not published");
+        debug_assert!(
+            log.segments.load().last().is_some_and(|last| Arc::ptr_eq(last, &self.active)),
+            "the active segment is not the last one"
+        );
+        debug_assert!(
+            self.sealed.iter().all(|sealed| sealed.segment.base() < self.active.base()),
+            "a rolled segment does not precede the active one"
+        );
+    }
 }
 
 /// The initial state of a log that is created or loaded.

@@ -300,6 +300,7 @@ impl Producers {
             producer.txn_first_offset = Some(base_offset);
             self.ongoing.insert(base_offset, producer_id);
         }
+        self.debug_assert_transactions();
         None
     }
 
@@ -326,6 +327,18 @@ impl Producers {
             Some(state) => self.by_id.insert(producer_id, state),
             None => self.by_id.remove(&producer_id),
         };
+        self.debug_assert_transactions();
+    }
+
+    /// An open transaction without its producer could never end, and would hold the last stable offset back for ever. Only the
+    /// oldest one is checked, so that the cost does not grow with their number.
+    fn debug_assert_transactions(&self) {
+        debug_assert!(
+            self.ongoing.first_key_value().is_none_or(|(first, producer_id)| {
+                self.by_id.get(producer_id).is_some_and(|producer| producer.txn_first_offset == Some(*first))
+            }),
+            "an open transaction has no producer"
+        );
     }
 
     fn end_transaction(
@@ -392,6 +405,7 @@ impl Producers {
         if self.by_id.len() < before {
             self.by_id.shrink_to(2 * self.by_id.len());
         }
+        self.debug_assert_transactions();
     }
 
     /// Each producer with its id, in no order.

@@ -206,6 +206,7 @@ impl Segment {
 
     /// Publishes a new segment end, which makes the batches below it visible to readers.
     pub(crate) fn publish(&self, end: End) {
+        debug_assert!(end.size >= self.end().size, "readers may hold bytes above the new size {}", end.size);
         self.end.store(self.base, end);
     }
 
@@ -450,6 +451,11 @@ impl Segment {
         if add_entry {
             let index = self.index.load();
             if let Some(index) = &*index {
+                debug_assert!(
+                    index.last().is_none_or(|last| last.position < place.position),
+                    "the index already covers position {}",
+                    place.position
+                );
                 index.push(place);
             }
             if index.as_deref().is_none_or(is_time_entry_due) {

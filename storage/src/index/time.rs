@@ -41,6 +41,10 @@ impl TimeIndex {
 
     /// Makes the largest timestamp an entry, if it is not one.
     pub(crate) fn mark(&mut self) {
+        debug_assert!(
+            self.entries.last().map(|last| last.timestamp) <= self.largest.map(|largest| largest.timestamp),
+            "an entry is above the largest timestamp"
+        );
         if let Some(largest) = self.largest
             && self.entries.last().is_none_or(|last| last.timestamp < largest.timestamp)
         {

@@ -145,6 +145,7 @@ impl Log {
         report: &mut dyn FnMut(Result<Appended, AppendError>),
     ) -> Result<(), (usize, StorageError)> {
         self.check_writable().map_err(|e| (0, e))?;
+        writer.debug_assert_published(self);
         if batches.iter().any(|append| append.origin != Origin::Coordinator) {
             // Coordinators may append to a full disk: their records are small and may free disk space, as a topic's deletion does.
             self.disk.check_space().map_err(|e| (0, e))?;

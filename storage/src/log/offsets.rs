@@ -85,6 +85,13 @@ impl Offsets {
         self.first_unstable.load(Relaxed) != i64::MAX
     }
 
+    /// Checks the order of the offsets that change only under the append lock, which the caller holds.
+    #[inline]
+    pub(super) fn debug_assert_order(&self) {
+        debug_assert!(self.start() <= self.local_start(), "the log starts after its local part");
+        debug_assert!(self.loaded().end <= self.end(), "a truncation has not shortened the loaded range");
+    }
+
     /// The range of offsets that were loaded from the disk at startup.
     pub(super) fn loaded(&self) -> Range<i64> {
         self.loaded_start.load(Relaxed)..self.loaded_end.load(Relaxed)
@@ -110,6 +117,7 @@ impl Offsets {
 
     /// Sets the high watermark of the copy that replaces a moved log.
     pub(super) fn adopt_high_watermark(&self, offset: i64) {
+        debug_assert!(offset <= self.end(), "the high watermark {offset} is above the log end offset");
         self.high_watermark.store(offset, Release);
     }
 
@@ -121,6 +129,7 @@ impl Offsets {
 
     /// Raises both the log start offset and the local start offset to at least `offset`.
     pub(super) fn raise_start(&self, offset: i64) {
+        debug_assert!(offset <= self.end(), "the log start offset {offset} is above the log end offset");
         self.start.fetch_max(offset, SeqCst);
         self.raise_local_start(offset);
     }
@@ -131,6 +140,7 @@ impl Offsets {
 
     /// Sets the log start offset for DeleteRecords. `start` must not be below the current log start offset.
     pub(super) fn delete_before(&self, start: i64) {
+        debug_assert!(start >= self.start(), "deleting records lowers the log start offset to {start}");
         self.start.store(start, SeqCst);
         self.raise_local_start(start);
     }
@@ -138,6 +148,7 @@ impl Offsets {
     /// Sets the log start offset and the local start offset, in an order that never makes an untiered log appear to readers to
     /// have records in tiered storage.
     pub(super) fn set_starts(&self, start: i64, local_start: i64) {
+        debug_assert!(start <= local_start, "the log starts at {start}, after its local part at {local_start}");
         self.local_start.fetch_min(local_start, SeqCst);
         self.start.store(start, SeqCst);
         self.local_start.store(local_start, SeqCst);
@@ -145,6 +156,7 @@ impl Offsets {
 
     /// Sets the recovery point, and returns whether it changed.
     pub(super) fn set_recovery_point(&self, offset: i64) -> bool {
+        debug_assert!(offset <= self.end(), "the recovery point {offset} is above the log end offset");
         self.recovery_point.swap(offset, SeqCst) != offset
     }
 
@@ -155,6 +167,7 @@ impl Offsets {
     /// Lowers the other offsets for a truncation; call it before [`Offsets::publish_end`]. With `is_restart`, the high watermark
     /// is set to `offset` even if that raises it.
     pub(super) fn prepare_truncation(&self, offset: i64, is_restart: bool) {
+        debug_assert!(is_restart || offset <= self.end(), "a truncation to {offset} would extend the log");
         // Truncating a marker reopens its transaction, so hold the last stable offset at the log start until the producer state
         // is rebuilt.
         self.first_unstable.store(self.start(), SeqCst);

@@ -31,6 +31,8 @@ impl Segments {
 
 impl From<Vec<Arc<Segment>>> for Segments {
     fn from(all: Vec<Arc<Segment>>) -> Segments {
+        debug_assert!(!all.is_empty(), "a log has no active segment");
+        debug_assert!(all.is_sorted_by(|one, next| one.base() < next.base()), "the base offsets do not increase");
         Segments { all, with_aborts: OnceLock::new() }
     }
 }

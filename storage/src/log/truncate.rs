@@ -250,6 +250,7 @@ impl Log {
         writer.names_dirty = true;
         writer.active = active;
         writer.closed_at = None;
+        writer.debug_assert_published(self);
         self.queue_for_retention();
         self.queue_for_compaction();
         self.queue_for_roll();

@@ -36,6 +36,7 @@ impl Producers {
         if evicted > 0 {
             self.by_id.shrink_to_fit();
         }
+        self.debug_assert_transactions();
         evicted
     }
 }

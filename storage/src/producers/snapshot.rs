@@ -102,11 +102,9 @@ pub(crate) fn decode_snapshot(bytes: &[u8]) -> Result<Producers, SnapshotError> 
     for _ in 0..count {
         let batches = earlier.as_mut().map_or(Some(Vec::new()), earlier_batches).ok_or_else(bad_length)?;
         let (id, producer) = entry(&mut entries, batches).ok_or_else(bad_length)?;
-        if let Some(first) = producer.txn_first_offset {
-            producers.ongoing.insert(first, id);
-        }
         producers.by_id.insert(id, producer);
     }
+    producers.ongoing = producers.iter().filter_map(|(id, producer)| Some((producer.txn_first_offset?, id))).collect();
     if earlier.is_some_and(|rest| !rest.0.is_empty()) {
         return Err(bad_length());
     }
