@@ -30,7 +30,7 @@ pub struct Dirty {
     pub cleanable_bytes: u64,
     /// By how many ms the oldest dirty record has outlived `max.compaction.lag.ms`; 0 if none has.
     pub overdue_ms: i64,
-    /// The checkpointed offset was outside of the log, and has been reset to its start.
+    /// The cleaned offset in `cleaner-offset-checkpoint` was outside of the log, and has been reset to its start.
     pub was_reset: bool,
 }
 

@@ -7,7 +7,7 @@
 //! | subject | modules |
 //! |---|---|
 //! | settings and errors | `config`, `error` |
-//! | a log directory | [`LogDir`] in `dir`; `checkpoint`, `checkpointer` |
+//! | a log directory | [`LogDir`] in `dir`; `checkpoint` (file formats), `checkpointer` (background flushes) |
 //! | a partition | [`Log`] in `log`: `log/append`, `log/read`, `log/roll`, `log/reserve`, `log/flush`, `log/truncate` |
 //! | a segment | `segment`, `index`, `names`, `walk`, `times`, `sketch` |
 //! | producer state and leader epochs | `producers`, `epochs` |
@@ -21,6 +21,10 @@
 //! | tiering, backups | `local_start`, `log/local`, `tiering`, `log/upload`, `log/tiered`, `dir/uploads`, `log/excerpt` |
 //! | the file system | `disk`, and [`FileSystem`] to inject failures |
 //! | tools | [`inspect`] |
+//!
+//! In this crate, a *checkpoint* is one write of a directory's offset checkpoint files, which have the recovery point, the high
+//! watermark and the log start offset of each log. The *checkpointer* is the background task that flushes logs; it writes a
+//! checkpoint only now and then. The *metadata checkpoints* in a bucket are unrelated (`jackdaw_tiered::checkpoint`).
 //!
 //! Imports go one way: `disk`, `journal`, `index`, `producers`, `segment`, `discard`, `log`, `recovery`, `dir`. A log reaches its
 //! directory through the trait `log::Directory`.

@@ -1,6 +1,6 @@
 //! Runs the [checkpointer](crate::checkpointer): flushes logs in groups, and reuses a journal file once its logs are flushed.
 //!
-//! After a certain number of flushed bytes, it writes the checkpoint files, and then the recovery snapshots of the active
+//! After a certain number of flushed bytes, it writes the offset checkpoint files, and then the recovery snapshots of the active
 //! segments. This bounds the work of a recovery, however much was written before the crash.
 
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use crate::error::StorageError;
 use crate::journal::{Key, Urgency};
 use crate::log::{Log, Scope};
 
-/// The checkpoint is written after this many flushed bytes.
+/// The offset checkpoint files are written after this many flushed bytes.
 const CHECKPOINT_BYTES: u64 = 128 << 20;
-/// The minimum of flushed bytes per log between checkpoints, because a checkpoint's cost grows with the number of logs.
+/// The minimum of flushed bytes per log between two such writes, because their cost grows with the number of logs.
 const CHECKPOINT_BYTES_PER_LOG: u64 = 16 << 10;
 /// A journal file receives frames for at most this many periods of 2 s, so that its size depends only on the write rate.
 const JOURNAL_PERIODS: u32 = 15;

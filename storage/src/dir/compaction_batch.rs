@@ -1,4 +1,4 @@
-//! The checkpoint writes that a batch of compactions shares.
+//! The writes of the offset and cleaner checkpoint files that a batch of compactions shares.
 
 use std::sync::Arc;
 

@@ -101,7 +101,7 @@ impl Log {
         }
     }
 
-    /// Like `set_cleaned_offset`, but a higher offset is stored only with the next write of the checkpoint file.
+    /// Like `set_cleaned_offset`, but a higher offset is stored only with the next write of that file.
     pub fn advance_cleaned_offset(&self, offset: i64) -> Result<(), StorageError> {
         match self.shared.upgrade() {
             Some(shared) if !self.is_deleted() => shared.advance_cleaned_offset(self, offset),
@@ -127,7 +127,7 @@ impl Log {
         }
     }
 
-    /// Resets the compaction offsets of a log whose files are not the ones that the checkpoint files describe. Any rolled segment
+    /// Resets the compaction offsets of a log whose files are not the ones that the compaction checkpoint files describe. Any rolled segment
     /// may then lack tombstones and markers, and no segment is known to be compacted.
     pub fn reset_compaction(&self) -> Result<(), StorageError> {
         if self.segment_count() > 1 {

@@ -9,7 +9,7 @@ use crate::log_start::{LOG_START_FILE, decode_log_start, encode_log_start};
 
 impl Log {
     /// The durable log start offset: records below it stay deleted after a power failure. It catches up with the log start offset
-    /// at the next checkpoint or [`Log::sync_log_start`].
+    /// at the next [`LogDir::checkpoint`](crate::LogDir::checkpoint) or [`Log::sync_log_start`].
     pub fn durable_log_start(&self) -> i64 {
         self.stored.durable_start().min(self.log_start_offset())
     }

@@ -75,7 +75,7 @@ enum TruncationPlan {
 
 impl Log {
     /// Raises the log start offset to `offset` (-1: the high watermark), removes the segments entirely below it, and returns the
-    /// new log start offset. The change survives a process kill immediately, and a power failure after the next checkpoint. Waits
+    /// new log start offset. The change survives a process kill immediately, and a power failure after the next offset checkpoint. Waits
     /// for the disk if it removes segments.
     pub fn delete_records_before(&self, offset: i64) -> Result<i64, DeleteRecordsError> {
         let flushing = self.flush_lock.lock();

@@ -1,4 +1,4 @@
-//! Which cluster may write checkpoints to a bucket and delete its objects.
+//! Which cluster may write metadata checkpoints to a bucket and delete its objects.
 //!
 //! A cluster and the clusters that are restored from it share one cluster id. Each has an owner number, and the object
 //! `owners/NUMBER` holds its random token. This module reads and writes those objects, and `ownership` decides.

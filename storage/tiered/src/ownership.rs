@@ -1,7 +1,7 @@
 //! The rule of ownership. Pure.
 //!
 //! Each owner number belongs to the cluster whose token its owner object has. **The highest number owns the bucket, and a
-//! checkpoint or a copy of offsets or schemas counts only for the cluster of the number in its name.**
+//! metadata checkpoint or a copy of offsets or schemas counts only for the cluster of the number in its name.**
 //!
 //! # Invariants
 //!

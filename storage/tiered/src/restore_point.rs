@@ -1,4 +1,4 @@
-//! The *restore point* of a checkpoint: a time before which every record that was appended to a tiered or backed-up topic is in
+//! The *restore point* of a metadata checkpoint: a time before which every record that was appended to a tiered or backed-up topic is in
 //! that checkpoint. A restore takes the group offsets from before it.
 //!
 //! The heads do not show that time, because that of an idle partition is as old as that of one whose uploads fail. So the leaders

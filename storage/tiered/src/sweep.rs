@@ -99,7 +99,7 @@ pub struct Inventory {
 /// The garbage as of one version of the metadata.
 #[derive(Debug)]
 pub struct Scan {
-    /// No checkpoint from this one on needs the garbage.
+    /// No metadata checkpoint from this one on needs the garbage.
     as_of: CheckpointId,
     garbage: BTreeSet<Garbage>,
     in_use: HashMap<PartitionId, Arc<InUse>>,
@@ -116,7 +116,7 @@ pub struct Scan {
 pub enum Swept {
     /// This many objects were deleted.
     Deleted(usize),
-    /// Nothing was deleted, because the newest checkpoint may still need the objects.
+    /// Nothing was deleted, because the newest metadata checkpoint may still need the objects.
     NoCheckpoint,
     /// The sweep stopped, because the bucket has another owner.
     Fenced(Fenced),
@@ -294,7 +294,7 @@ impl Scan {
         self.found.saturating_sub(MAX_MARKED)
     }
 
-    /// Deletes the checkpoints that are older than this scan, and then the objects that both this scan and `later` have
+    /// Deletes the metadata checkpoints that are older than this scan, and then the objects that both this scan and `later` have
     /// marked. `token` is the owner's.
     pub async fn sweep(&self, store: &Store, token: Uuid, later: &mut Scan) -> Result<Swept> {
         let checkpoints = CheckpointId::list(store).await?;

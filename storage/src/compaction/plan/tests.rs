@@ -35,7 +35,7 @@ fn the_ratio_is_that_of_cleanable_to_all_but_uncleanable_bytes() {
     assert_eq!(dirty(300, 400).cleanable_bytes, 0);
     // Half of a segment is clean: it counts as clean and as dirty.
     assert_eq!((dirty(150, 400).clean_bytes, dirty(150, 400).cleanable_bytes), (400, 700));
-    // The last stable offset fell behind what is clean (it cannot, but a checkpoint can be wrong).
+    // The last stable offset fell behind what is clean (it cannot, but the cleaner checkpoint can be wrong).
     assert_eq!(dirty(250, 150).cleanable_bytes, 0);
     assert_eq!(super::dirty(&[], 0, &bounds(None, 0), None).ratio(), 0.0);
 }
