@@ -59,7 +59,7 @@ fn append_one(bencher: Bencher, size: usize) {
     bencher.counter(BytesCount::new(batch.bytes().len())).bench_local(|| {
         results.clear();
         let append = [Append { batch: &batch, leader_epoch: 0, origin: Origin::Client }];
-        bench.log.append(black_box(&append), NOW_MS, &mut results);
+        bench.log.append(black_box(&append), AppendOptions::default(), NOW_MS, &mut results);
         assert!(results[0].is_ok());
     });
     bench.directory.delete(&bench.log).unwrap();
@@ -74,7 +74,7 @@ fn append_run_of_small_batches(bencher: Bencher, count: usize) {
     let mut results = Vec::new();
     bencher.counter(ItemsCount::new(count)).bench_local(|| {
         results.clear();
-        bench.log.append(black_box(&appends), NOW_MS, &mut results);
+        bench.log.append(black_box(&appends), AppendOptions::default(), NOW_MS, &mut results);
         assert!(results.iter().all(Result::is_ok));
     });
     bench.directory.delete(&bench.log).unwrap();

@@ -310,8 +310,8 @@ impl Cleaner {
         dirty.inspect(|dirty| forget_if_reset(log, dirty))
     }
 
-    /// Whether this broker's compact policy may be applied to the log. A follower's own `log.cleanup.policy` must not erase records
-    /// that the leader keeps. The share coordinator needs all updates of a key, whatever policy is stored for its topic.
+    /// Whether this broker's compact policy may be applied to the log. A follower's own `log.cleanup.policy` must not erase
+    /// records that the leader keeps. The share coordinator needs all updates of a key, whatever policy is stored for its topic.
     fn may_compact(&self, log: &Log) -> bool {
         if log.topic() == names::SHARE_GROUP_STATE {
             return false;

@@ -52,8 +52,8 @@
 //!   from the session before that request is counted.
 //! - `write.caching=true` never applies to the internal topics, or to a log with an unsynced transaction marker
 //!   (`partition/ack_waiters.rs`).
-//! - Only the leader applies retention. A follower deletes the records below the leader's log start offset, and the local copies of
-//!   tiered records (`tasks/retention.rs`).
+//! - Only the leader applies retention. A follower deletes the records below the leader's log start offset, and the local copies
+//!   of tiered records (`tasks/retention.rs`).
 //! - Compaction removes a tombstone or marker only once every assigned replica has it, or `log.cleaner.replica.wait.ms`
 //!   after it expires. A follower whose log ends below its leader's removal offset starts over, unless it is in the ISR
 //!   or ELR or has copied its whole log in this leader epoch (`partition/removal.rs`), or its copy comes only from logs

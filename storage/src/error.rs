@@ -339,7 +339,8 @@ pub enum AppendError {
     /// The partition belongs to a mirror topic, whose records come only from its source.
     #[error("a mirror topic accepts no local writes")]
     ReadOnlyMirror,
-    /// The one who appends leads (or follows a leader) of an epoch that has ended: see [`Log::raise_fence`](crate::Log::raise_fence).
+    /// The one who appends leads (or follows a leader) of an epoch that has ended: see
+    /// [`Log::raise_fence`](crate::Log::raise_fence).
     #[error("leader epoch {epoch} is stale: the partition is in epoch {current}")]
     Fenced {
         /// Epoch of the one who appends.

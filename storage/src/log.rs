@@ -464,7 +464,8 @@ impl Log {
         self.holes().first().map(|hole| hole.from)
     }
 
-    /// Requests a write of the offset checkpoint files. Call it after the recovery point, the high watermark or the log start offset has changed.
+    /// Requests a write of the offset checkpoint files. Call it after the recovery point, the high watermark or the log start
+    /// offset has changed.
     pub(crate) fn checkpoint_is_due(&self) {
         // SeqCst pairs with the swap in `Shared::checkpoint`: either the checkpoint sees the changed offset, or this load sees
         // the cleared flag.

@@ -1,8 +1,8 @@
 //! The suspect logs of a directory: those for which startup has found that they may lack records which were once durable.
 //!
-//! Recovery destroys the evidence: it renames a corrupt journal, creates a missing segment and rewrites the offset checkpoints. So the
-//! file [`SUSPECT_LOGS`] is made durable first, and stays until the cluster no longer counts on those logs. It has the format
-//! of an offset checkpoint, with the log end offsets. If it is empty or corrupt, every log of the directory is suspect.
+//! Recovery destroys the evidence: it renames a corrupt journal, creates a missing segment and rewrites the offset checkpoints.
+//! So the file [`SUSPECT_LOGS`] is made durable first, and stays until the cluster no longer counts on those logs. It has the
+//! format of an offset checkpoint, with the log end offsets. If it is empty or corrupt, every log of the directory is suspect.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jackdaw_protocol::records::{Batch, Header};
+use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Appended, Log, Origin, TxnCheck};
 
 use super::Partition;

@@ -6,9 +6,9 @@
 //! `retention.hold.groups` hold segments back; all other groups are reported in a warning and in the metrics, before
 //! and after the deletion.
 //!
-//! Only the leader applies `retention.ms` and `retention.bytes`, and never to an internal topic. A follower's clock or default may be
-//! wrong, and its log start offset would spread to all replicas once it leads. So a follower adopts the leader's log start offset
-//! (`replication/round.rs`), and here it deletes only the segments below that.
+//! Only the leader applies `retention.ms` and `retention.bytes`, and never to an internal topic. A follower's clock or default
+//! may be wrong, and its log start offset would spread to all replicas once it leads. So a follower adopts the leader's log start
+//! offset (`replication/round.rs`), and here it deletes only the segments below that.
 //!
 //! - `round`: the warnings and metrics of one round.
 //! - `tiering/tasks/retention.rs`: retention over both tiers. Here, a tiered partition only loses local copies.

@@ -11,7 +11,9 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CLUSTER_METADATA;
 use jackdaw_broker_core::metadata::record::{DecodeError, Record};
 use jackdaw_protocol::records::{self, Batch, BatchBuilder, BatchError, Codec};
-use jackdaw_storage::{Append, AppendError, Log, LogConfig, LogDir, Origin, ReadError, StorageError, is_directory};
+use jackdaw_storage::{
+    Append, AppendError, AppendOptions, Log, LogConfig, LogDir, Origin, ReadError, StorageError, is_directory,
+};
 use uuid::Uuid;
 
 use super::quorum;
@@ -304,7 +306,7 @@ impl Store {
         let batch = Batch::check(builder.build()).map_err(|source| MetadataError::Batch { offset, source })?;
         let append = Append { batch: &batch, leader_epoch: LEADER_EPOCH, origin: Origin::Coordinator };
         let mut results = Vec::with_capacity(1);
-        self.log.append(&[append], now_ms, &mut results);
+        self.log.append(&[append], AppendOptions::default(), now_ms, &mut results);
         for result in results {
             result?;
         }

@@ -127,8 +127,8 @@ impl Log {
         }
     }
 
-    /// Resets the compaction offsets of a log whose files are not the ones that the compaction checkpoint files describe. Any rolled segment
-    /// may then lack tombstones and markers, and no segment is known to be compacted.
+    /// Resets the compaction offsets of a log whose files are not the ones that the compaction checkpoint files describe. Any
+    /// rolled segment may then lack tombstones and markers, and no segment is known to be compacted.
     pub fn reset_compaction(&self) -> Result<(), StorageError> {
         if self.segment_count() > 1 {
             self.raise_removal_offset(self.active_base())?;

@@ -32,8 +32,8 @@ impl Log {
     /// for. Blocks. Appends and reads continue, and see each segment replaced atomically.
     ///
     /// A segment is replaced only after the records that supersede its records are synced, so a key never loses its last durable
-    /// record. The new cleaned offset ([`Log::cleaned_offset`]) is set before the log can be truncated, but is not written to disk:
-    /// the caller must call [`LogDir::end_compactions`](crate::LogDir::end_compactions) before the next pass of this log.
+    /// record. The new cleaned offset ([`Log::cleaned_offset`]) is set before the log can be truncated, but is not written to
+    /// disk: the caller must call [`LogDir::end_compactions`](crate::LogDir::end_compactions) before the next pass of this log.
     ///
     /// A log that has other replicas passes `replica_may_remove`. An expired tombstone or marker is then removed only if that
     /// returns true for the last offset of its batch and the milliseconds since its delete horizon. [`Log::removal_offset`] is

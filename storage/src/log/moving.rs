@@ -98,7 +98,8 @@ impl Log {
         while to.copy_from(self, LAST_CHUNK)? > 0 {}
         let active = to.segments.load().last().map_or(0, |segment| segment.base());
         if to.stored.recovery_point() < active {
-            // Rare: the copy has rolled a segment since its recovery point was checkpointed, so it is flushed here while appends wait.
+            // Rare: the copy has rolled a segment since its recovery point was checkpointed, so it is flushed here while appends
+            // wait.
             to.flush()?;
             directory.checkpoint()?;
         }

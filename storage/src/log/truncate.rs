@@ -75,8 +75,8 @@ enum TruncationPlan {
 
 impl Log {
     /// Raises the log start offset to `offset` (-1: the high watermark), removes the segments entirely below it, and returns the
-    /// new log start offset. The change survives a process kill immediately, and a power failure after the next offset checkpoint. Waits
-    /// for the disk if it removes segments.
+    /// new log start offset. The change survives a process kill immediately, and a power failure after the next offset
+    /// checkpoint. Waits for the disk if it removes segments.
     pub fn delete_records_before(&self, offset: i64) -> Result<i64, DeleteRecordsError> {
         let flushing = self.flush_lock.lock();
         let mut writer = self.writer.lock();
@@ -107,8 +107,8 @@ impl Log {
     }
 
     /// Discards all records at and above `offset`; the log directory keeps a copy of them with `reason` for a while. Slices that
-    /// readers hold stay valid. If `offset` is among the records that are only in tiered storage, the producer state there is unknown, so the
-    /// log is emptied and ends at its log start offset.
+    /// readers hold stay valid. If `offset` is among the records that are only in tiered storage, the producer state there is
+    /// unknown, so the log is emptied and ends at its log start offset.
     ///
     /// # Errors
     /// On a full disk, a truncation that needs a new file fails and changes nothing. It needs a new file if it leaves no record,

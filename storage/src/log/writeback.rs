@@ -41,7 +41,8 @@ impl PendingSnapshots {
         self.uncommitted = self.uncommitted.take().or_else(|| log.capture_snapshot());
     }
 
-    /// Marks a snapshot as committed once the high watermark has reached it. Call it after the flush and before the offset checkpoint.
+    /// Marks a snapshot as committed once the high watermark has reached it. Call it after the flush and before the offset
+    /// checkpoint.
     pub(crate) fn note_commits(&mut self, log: &Log) {
         for snapshot in [&mut self.uncommitted, &mut self.committed] {
             // Drop the snapshot if the log was truncated below it, or is no longer writable.

@@ -6,7 +6,8 @@
 //! - `store`: [`Store`], a bucket or a directory, with deadlines, retries, counters and a runtime of its own.
 //! - `cache`: the blocks of records and the decoded metadata in memory; shared downloads.
 //! - `remote`: [`Remote`], the remote part of all partitions: uploads, reads, read-ahead, lookups by time, verification.
-//! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the metadata checkpoints that a restore reads, and garbage collection.
+//! - [`owner`], [`checkpoint`], [`sweep`]: who owns the bucket, the metadata checkpoints that a restore reads, and garbage
+//!   collection.
 //! - `ownership`: pure. The rule by which nodes claim a bucket, and restores select its objects.
 //! - `schemas`: copies of the Schema Registry's state. `restore_point`: up to which time the uploads are complete.
 //! - `diskless`: the shared objects of diskless topics.

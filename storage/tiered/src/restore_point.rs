@@ -1,5 +1,5 @@
-//! The *restore point* of a metadata checkpoint: a time before which every record that was appended to a tiered or backed-up topic is in
-//! that checkpoint. A restore takes the group offsets from before it.
+//! The *restore point* of a metadata checkpoint: a time before which every record that was appended to a tiered or backed-up
+//! topic is in that checkpoint. A restore takes the group offsets from before it.
 //!
 //! The heads do not show that time, because that of an idle partition is as old as that of one whose uploads fail. So the leaders
 //! report it for their partitions, and the active controller combines the reports.

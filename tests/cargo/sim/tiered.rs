@@ -18,7 +18,9 @@ use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{Append, Buffering, Hold, Log, LogConfig, LogDir, LogDirOptions, Origin, ReadError, Tiering};
+use jackdaw_storage::{
+    Append, AppendOptions, Buffering, Hold, Log, LogConfig, LogDir, LogDirOptions, Origin, ReadError, Tiering,
+};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use tempfile::TempDir;
@@ -227,7 +229,7 @@ impl World<'_> {
             batch.push(self.produced, None, Some(b"a record"), &[]);
             let (batch, mut results) = (Batch::check(batch.build()).unwrap(), Vec::new());
             let append = Append { batch: &batch, leader_epoch: replica.epoch, origin: Origin::Client };
-            replica.log.append(&[append], NOW, &mut results);
+            replica.log.append(&[append], AppendOptions::default(), NOW, &mut results);
             results.remove(0).unwrap();
         }
         self.acknowledge();

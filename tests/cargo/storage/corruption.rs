@@ -6,7 +6,9 @@
 use std::path::{Path, PathBuf};
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
-use jackdaw_storage::{Append, CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, LogDirOptions, Origin, Pace};
+use jackdaw_storage::{
+    Append, AppendOptions, CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, LogDirOptions, Origin, Pace,
+};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -47,7 +49,7 @@ fn stopped(path: &Path, clean: bool) -> [Vec<(i64, Vec<u8>)>; 2] {
             for batch in [Batch::check(aborted.build()).unwrap(), marker(70 + i, 0, false)] {
                 let append = Append { batch: &batch, leader_epoch: (i / 9) as i32, origin: Origin::Coordinator };
                 let mut out = Vec::new();
-                log.append(&[append], NOW, &mut out);
+                log.append(&[append], AppendOptions::default(), NOW, &mut out);
                 out.pop().unwrap().unwrap();
             }
         }
@@ -180,7 +182,7 @@ fn run(seed: u64) {
             let mut out = Vec::new();
             let batch = batch_of(Codec::None, &[(NOW, b"next")]);
             let append = Append { batch: &batch, leader_epoch: 9, origin: Origin::Client };
-            log.append(&[append], NOW, &mut out);
+            log.append(&[append], AppendOptions::default(), NOW, &mut out);
             let _ = log.flush();
             let _ = log.truncate(rng.random_range(0..45));
         }

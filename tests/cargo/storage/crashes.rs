@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, Operation, Origin, Pace};
+use jackdaw_storage::{
+    Append, AppendOptions, CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, Operation, Origin, Pace,
+};
 use parking_lot::Mutex;
 
 use crate::support::*;
@@ -203,7 +205,7 @@ fn aborted_records_go_only_once_the_marker_far_above_them_is_on_the_disk() {
     let put = |batch: Batch| {
         let append = Append { batch: &batch, leader_epoch: 0, origin: Origin::Coordinator };
         let mut out = Vec::new();
-        log.append(&[append], NOW, &mut out);
+        log.append(&[append], AppendOptions::default(), NOW, &mut out);
         out.pop().unwrap().unwrap().base_offset
     };
     let keyed = |id: i64, sequence: i32, value: &str| {
@@ -239,7 +241,7 @@ fn files_that_a_full_disk_left_to_a_later_flush_have_their_names_on_the_disk_whe
     let log = create(&dir, &tiny());
     append(&log, &transactional(9, 0, 0, &["aborted"])).unwrap();
     let abort = Append { batch: &marker(9, 0, false), leader_epoch: 0, origin: Origin::Coordinator };
-    log.append(&[abort], NOW, &mut Vec::new());
+    log.append(&[abort], AppendOptions::default(), NOW, &mut Vec::new());
     log.flush().unwrap();
     fill(&log, 0..15);
     disk.set_room(Some(0));

@@ -1,7 +1,7 @@
 //! A log that follows another: what it takes, what it refuses, and what truncation leaves.
 
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::{AppendError, Buffering, Log};
+use jackdaw_storage::{AppendError, AppendOptions, Buffering, Log};
 
 use crate::support::*;
 
@@ -170,7 +170,7 @@ fn truncation_takes_producers_transactions_and_epochs_back_with_it() {
     let marker = marker(7, 0, true);
     let append =
         jackdaw_storage::Append { batch: &marker, leader_epoch: 2, origin: jackdaw_storage::Origin::Coordinator };
-    leader.append(&[append], NOW, &mut out);
+    leader.append(&[append], AppendOptions::default(), NOW, &mut out);
     append_all(&leader, &[sequenced(9, 0, 0, &["later"])], 2, NOW).pop().unwrap().unwrap();
     replicate(&leader, &follower);
     follower.set_high_watermark(1);

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use jackdaw_storage::{Append, Log, LogConfig, LogDir, LogDirOptions, Operation, Origin};
+use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Operation, Origin};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
@@ -120,7 +120,7 @@ fn deleted_segment_that_a_power_failure_brings_back_reopens_no_transaction() {
         let segment = |root: &Path| partition_path(root).join(format!("{:020}.log", 0));
         let synced = std::fs::read(segment(temp.path())).unwrap();
         let commit = Append { batch: &marker(7, 0, true), leader_epoch: 0, origin: Origin::Coordinator };
-        log.append(&[commit], NOW, &mut Vec::new());
+        log.append(&[commit], AppendOptions::default(), NOW, &mut Vec::new());
         assert!(log.producers()[0].txn_start_offset.is_none());
         append(&log, &batch(&["unsynced"; 2])).unwrap();
         log.set_high_watermark(6);
@@ -178,7 +178,7 @@ fn lost_snapshot_is_rebuilt_with_its_producers_after_a_restart_at_a_lower_offset
     log.restart(0, 0).unwrap();
     append(&log, &transactional(7, 0, 0, &["record"])).unwrap();
     let commit = Append { batch: &marker(7, 0, true), leader_epoch: 0, origin: Origin::Coordinator };
-    log.append(&[commit], NOW, &mut Vec::new());
+    log.append(&[commit], AppendOptions::default(), NOW, &mut Vec::new());
     fill(&log);
     for snapshot in files_with(&partition_path(temp.path()), "snapshot") {
         std::fs::remove_file(snapshot).unwrap();

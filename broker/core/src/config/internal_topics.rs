@@ -15,7 +15,8 @@ pub fn required(topic: &str) -> &'static [(&'static str, &'static str)] {
     }
 }
 
-/// Checks the change of a topic's own configs. One that was stored with another value may keep it, so that others can still change.
+/// Checks the change of a topic's own configs. One that was stored with another value may keep it, so that others can still
+/// change.
 pub fn check_topic(topic: &str, before: &Settings, after: &Settings) -> Result<(), ConfigError> {
     for (name, value) in required(topic) {
         let given = after.get(*name);

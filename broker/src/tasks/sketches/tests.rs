@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::mpsc;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, LogConfig, LogDirOptions, Operation, Origin};
+use jackdaw_storage::{Append, AppendOptions, LogConfig, LogDirOptions, Operation, Origin};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -26,7 +26,7 @@ fn dir_with_segment(path: &Path, on_sketch: impl Fn() + Send + Sync + 'static) -
     let dir = LogDir::open(path, options, &|_| config.clone(), &|_| {}).unwrap();
     let append = Append { batch: &batch, leader_epoch: 0, origin: Origin::Client };
     let log = dir.create("orders", Uuid::nil(), 0, config).unwrap();
-    log.append(&[append.clone(), append], 0, &mut Vec::new());
+    log.append(&[append.clone(), append], AppendOptions::default(), 0, &mut Vec::new());
     log.flush().unwrap();
     Arc::new(dir)
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use jackdaw_storage::LogDir;
+use jackdaw_storage::{AppendOptions, LogDir};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -97,7 +97,7 @@ impl History {
             if producer.is_some() { jackdaw_storage::Origin::Coordinator } else { jackdaw_storage::Origin::Client };
         let append = jackdaw_storage::Append { batch: &batch, leader_epoch: 0, origin };
         let mut out = Vec::new();
-        self.log.append(&[append], self.now, &mut out);
+        self.log.append(&[append], AppendOptions::default(), self.now, &mut out);
         out.pop().unwrap().unwrap();
         if kind == 0 {
             self.sequence += rows.len() as i32;

@@ -223,7 +223,7 @@ impl Model {
         let batch = Batch::check(builder.build()).unwrap();
         let append = Append { batch: &batch, leader_epoch: self.leader_epoch, origin: Origin::Client };
         let mut out = Vec::new();
-        self.log.append(&[append], self.made, &mut out);
+        self.log.append(&[append], AppendOptions::default(), self.made, &mut out);
         let again = out.pop().unwrap().unwrap();
         assert!(again.duplicate);
         assert_eq!((again.base_offset, again.last_offset), (sent.base, sent.last));

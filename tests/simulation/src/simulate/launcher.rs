@@ -170,7 +170,8 @@ fn watch(mut harness: Child, shared: &Mapping) -> Result {
     Err(format!("{} has crashed or kept the baton", holder.as_deref().unwrap_or("the library")).into())
 }
 
-/// A line without a time follows the previous one of its log. Only the time of day counts, because a wrong clock is off by whole days.
+/// A line without a time follows the previous one of its log. Only the time of day counts, because a wrong clock is off by whole
+/// days.
 fn merge_logs(dir: &Path) -> Result<String> {
     let mut lines = Vec::new();
     for entry in fs::read_dir(dir)? {

@@ -91,7 +91,8 @@ pub(crate) enum Step {
     Burst(usize),
     /// Shuts a node down, and starts it when it has exited.
     Restart(usize),
-    /// Kills a broker of a recovered cluster, and starts it when the others lead. For a few seconds, its clock is ahead by these days.
+    /// Kills a broker of a recovered cluster, and starts it when the others lead. For a few seconds, its clock is ahead by these
+    /// days.
     FollowWithWrongClock {
         broker: usize,
         days: i64,

@@ -10,7 +10,7 @@ use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::controller::testing::{registered, registration};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record, Registration};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Append, LogConfig, LogDir, LogDirOptions, Origin};
+use jackdaw_storage::{Append, AppendOptions, LogConfig, LogDir, LogDirOptions, Origin};
 
 use super::*;
 use crate::partition::Flusher;
@@ -43,7 +43,12 @@ impl Node {
         let mut builder = BatchBuilder::new(Codec::None);
         builder.push(1, None, Some(b"x"), &[]);
         let append = Append { batch: &Batch::check(builder.build()).unwrap(), leader_epoch: 0, origin: Origin::Client };
-        before.create("t", ID, 0, LogConfig::default()).unwrap().append(&[append], 1, &mut Vec::new());
+        before.create("t", ID, 0, LogConfig::default()).unwrap().append(
+            &[append],
+            AppendOptions::default(),
+            1,
+            &mut Vec::new(),
+        );
         before.close().unwrap();
         drop(before);
         tamper(root.path());

@@ -145,7 +145,7 @@ fn unfinished(objects: &Objects, ends: &[(String, i64)]) -> Vec<String> {
     let Objects { audit, checkpoints, offsets } = objects;
     let mut left = Vec::new();
     for (name, end) in ends {
-        let found = audit.partitions.iter().find(|it| key_name(&it.topic, it.id.index()) == *name);
+        let found = audit.partitions.iter().find(|it| key_name(&it.topic, it.id.partition) == *name);
         let tiered = found.map_or(0, |partition| partition.end_offset);
         if tiered < *end {
             left.push(format!("the uploads of {name} are stalled at offset {tiered} of {end}"));

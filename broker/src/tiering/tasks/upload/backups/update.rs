@@ -130,7 +130,7 @@ impl Updater {
     fn base(&self) -> Option<Base> {
         let registry = self.shared.broker.topics.registry();
         let (topic, heads) = (registry.topic_by_id(self.id.topic_id)?, &registry.image.tiered);
-        let hosted = topic.partition(self.id.index()).ok().filter(|hosted| Arc::ptr_eq(hosted, &self.partition))?;
+        let hosted = topic.partition(self.id.partition).ok().filter(|hosted| Arc::ptr_eq(hosted, &self.partition))?;
         let leads = hosted.leads_in(self.leader_epoch) && hosted.check_high_watermark().is_ok();
         let head = head_of(heads, self.id).cloned().unwrap_or_default();
         (leads && Cover::of(&registry.image, topic) == Some(Cover::Backup)).then_some(Base { owner: heads.owner, head })
@@ -186,7 +186,7 @@ impl Updater {
     /// See [`Draft::kept`].
     async fn kept(&self, head: &Head, start: i64, target: i64) -> Result<Option<(ObjectId, i64)>, Failure> {
         let Some(view) = view_of(self.id, head) else { return Ok(None) };
-        let (topic, partition) = (&**self.partition.topic(), self.id.index());
+        let (topic, partition) = (&**self.partition.topic(), self.id.partition);
         if self.partition.tier().with_backup(|state| state.is_diverged(head)) {
             tracing::warn!(
                 topic,
