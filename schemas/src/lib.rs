@@ -3,8 +3,6 @@
 //! Reading order: [`Schema`] parses, compares, decodes and encodes, with one module for each format. [`Budget`] bounds that
 //! work, and [`framing`] finds the schema of a record. [`registry`] is the state of `_schemas`, [`api`] the HTTP API over it, and
 //! [`validation`] the broker's check of produced records.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 pub mod api;
 mod avro;

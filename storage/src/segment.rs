@@ -29,6 +29,7 @@ mod cache;
 mod end;
 mod headers;
 mod indexes;
+mod mapped;
 pub(crate) mod order;
 mod readers;
 mod rebuild;
@@ -41,32 +42,17 @@ mod txns;
 mod unmapped;
 
 use age::TimestampCache;
-use cache::Usage;
 pub(crate) use end::End;
 use end::{AtomicEnd, relative};
 use headers::Headers;
+pub(crate) use mapped::Mapped;
+use mapped::{MappedIndex, Usage};
 pub(crate) use readers::ExclusiveTail;
 use readers::Readers;
 pub use readers::SENDFILE_MIN;
 pub use tail_buffer::BufferBudget;
 use tail_buffer::TailBuffer;
 use txns::Txns;
-
-/// The memory map of a segment's data file, and that of its offset index once the segment is sealed.
-pub(crate) struct Mapped {
-    data: Bytes,
-    map: Map,
-    index: MappedIndex,
-    usage: Usage,
-}
-
-enum MappedIndex {
-    /// The segment was mapped while its index was in memory. It must be mapped again once the index is only in its file.
-    InMemory,
-    /// The segment is so small that its index has no entry.
-    Empty,
-    File(Map),
-}
 
 /// Whole batches found in a segment.
 pub(crate) struct FoundBatches {

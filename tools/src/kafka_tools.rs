@@ -5,6 +5,6 @@
 mod server_start;
 mod storage;
 
-use jackdaw_kafka_tools::Tool;
+use jackdaw_kafka_tools::options::Tool;
 
 pub(crate) const TOOLS: &[&Tool] = &[&server_start::TOOL, &storage::TOOL];

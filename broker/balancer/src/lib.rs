@@ -2,8 +2,6 @@
 //!
 //! Reading order: [`plan`] moves replicas between brokers, [`disks`] moves logs between the disks of one broker, and [`status`] is
 //! what the controller reports to the tools.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 pub mod disks;
 pub mod plan;

@@ -5,56 +5,19 @@
 //! kernels.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 
-use super::{Mapped, MappedIndex, Segment, relative};
+use super::mapped::{LARGE_MAP, Mapped, MappedIndex};
+use super::{Segment, relative};
 use crate::disk::Map;
 use crate::index::{ceiling_by_offset_in, floor_by_offset_in};
 
-/// A map is due to be unmapped once its reads span this many bytes, and this many more bytes were then read through it.
-const LARGE_MAP: usize = 2 << 20;
 /// One page fault maps at least this many bytes of cached pages.
 const FAULT_AROUND: usize = 64 << 10;
 /// The number of steps in which a range is probed for residency. A few suffice: the kernel reads and evicts long runs of pages.
 const PROBE_STEPS: usize = 4;
 /// The most bytes between index entries that count as part of a read. Only a very sparse or corrupt index has more.
 const INDEX_GAP_MAX: usize = 8 << 20;
-
-/// Statistics of the reads through one memory map.
-pub(super) struct Usage {
-    /// The lowest and the highest position read. This range bounds the mapped pages, however often consumers read the same records.
-    from: AtomicU32,
-    to: AtomicU32,
-    /// The bytes read since `from` and `to` have been [`LARGE_MAP`] apart. The distance alone is not enough: two small reads that
-    /// are far apart map only a few pages.
-    bytes: AtomicUsize,
-    /// The index file was found in the page cache.
-    is_index_cached: AtomicBool,
-    /// The end of the last range that was found in the page cache, and the 2-second period (`Disk::period`) of that probe. With
-    /// these, a sequential reader needs only one probe for each read.
-    probed_end: AtomicU32,
-    probed_period: AtomicU32,
-}
-
-impl Usage {
-    pub(super) fn new() -> Usage {
-        Usage {
-            from: AtomicU32::new(u32::MAX),
-            to: AtomicU32::new(0),
-            bytes: AtomicUsize::new(0),
-            is_index_cached: AtomicBool::new(false),
-            probed_end: AtomicU32::new(0),
-            probed_period: AtomicU32::new(0),
-        }
-    }
-}
-
-impl Mapped {
-    /// Whether so much was read through this map that it is due to be unmapped.
-    pub(crate) fn is_large(&self) -> bool {
-        self.usage.bytes.load(Ordering::Relaxed) >= LARGE_MAP
-    }
-}
 
 impl Segment {
     /// Counts a read of the bytes `start..stop`. No system call, and no write to memory that other segments share.

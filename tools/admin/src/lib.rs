@@ -39,8 +39,6 @@
 //!   `doctor/`).
 //!
 //! Reading order: `survey`, which sends a request to every broker; then the modules of the table, from the top.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

@@ -12,8 +12,6 @@
 //!
 //! A load thread only counts and appends samples (`phase.rs`). Other threads draw the progress bar and build the
 //! timeline, which has at most 200 intervals (`timeline.rs`).
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

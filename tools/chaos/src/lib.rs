@@ -4,8 +4,6 @@
 //! - `check`: checks a recorded history for anomalies, with `jackdaw-checker`.
 //!
 //! Reading order: `check`, then `run`, whose header continues it.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

@@ -3,8 +3,6 @@
 //! Reading order: `connection` (one broker), `security` (TLS and SASL), [`Client`] (the cluster), `error`;
 //! then the calls: `topics`, `configs`, `offsets`, `consumer`, `share`, `partitioner`. `properties` reads a client's settings, and
 //! `escape`, `human` and `pattern` format and parse text. `filter` selects records by their fields. `registry` is the client of a Schema Registry.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

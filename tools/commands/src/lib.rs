@@ -3,8 +3,6 @@
 //! Reading order: `topic` shows the form of a command: its arguments, a plain `run`, and the async code that this starts. The
 //! others can be read in any order. `cluster` has the reassignment plans that `topic` and `broker` use too; `position`
 //! and `log_facts` are helpers.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

@@ -1,4 +1,4 @@
-//! The commit that the `jackdaw` binary is built from. This crate is internal, and has no stable interface.
+//! The commit that the `jackdaw` binary is built from.
 //!
 //! A build script would recompile its whole package after each commit, and every test program that uses the package's
 //! library. A macro recompiles only the crate that calls it, which is `tools/src/main.rs`.

@@ -9,8 +9,6 @@
 //! Reading order: `server`, `gate`, `viewer`, `visit`, `pages`; then `embedded`, `supervisor` and `child`. `top`, the live
 //! view for a terminal, is independent of them.
 //!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
-//!
 //! # Invariants
 //!
 //! - Every request passes `gate.rs`: Host and Origin checks, the session, `--read-only`, a time limit, and the

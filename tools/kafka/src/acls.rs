@@ -12,8 +12,9 @@ use jackdaw_security::acl::{Acl, CLUSTER, Filter, PatternFilter, PatternType, Re
 use jackdaw_terminal::output::{self, CliError};
 
 use crate::bootstrap::{BROKERS, Bootstrap, CONTROLLERS};
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, exception, print, print_error, talk};
+use crate::exception;
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print, print_error, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-acls",

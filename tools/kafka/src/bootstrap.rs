@@ -8,8 +8,9 @@ use jackdaw_client::{Client, ClientError, Entrance, host_in_address};
 use jackdaw_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, ResponseError};
 use jackdaw_terminal::output::CliError;
 
+use crate::exception;
 use crate::options::{Flag, Options, addresses, retry, usage};
-use crate::{exception, print};
+use crate::printing::print;
 
 /// The flags of a tool that connects to brokers.
 pub(crate) const BROKERS: &[Flag] = &[

@@ -10,8 +10,8 @@ use jackdaw_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use jackdaw_terminal::output::CliError;
 
 use crate::bootstrap::Bootstrap;
-use crate::options::{CONNECTION, Options, Syntax};
-use crate::{Tool, print, talk};
+use crate::options::{CONNECTION, Options, Syntax, Tool};
+use crate::printing::{print, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-broker-api-versions",

@@ -16,8 +16,9 @@ use jackdaw_records::produce::batches::Settings;
 use jackdaw_records::produce::{self, Compression};
 use jackdaw_terminal::output::CliError;
 
+use crate::exception;
 use crate::options::{Options, retry, usage};
-use crate::{exception, print_error};
+use crate::printing::print_error;
 
 /// A response must stay below the client's limit.
 const MAX_FETCH_BYTES: i32 = 128 << 20;

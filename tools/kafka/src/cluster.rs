@@ -6,8 +6,8 @@ use jackdaw_protocol::messages::{BrokerId, UnregisterBrokerRequest};
 use jackdaw_terminal::output::{CliError, column_width};
 
 use crate::bootstrap::Bootstrap;
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, print, print_error, talk};
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print, print_error, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-cluster",

@@ -10,8 +10,8 @@ use std::process::ExitCode;
 use jackdaw_terminal::output::CliError;
 
 use crate::bootstrap::Bootstrap;
-use crate::options::{CONNECTION, Flag, Options, Syntax, usage};
-use crate::{Tool, print, talk};
+use crate::options::{CONNECTION, Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-configs",

@@ -13,8 +13,8 @@ use jackdaw_terminal::output::CliError;
 use jackdaw_terminal::stop::Stop;
 
 use crate::client_properties::ClientProperties;
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, print_error, talk};
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print_error, talk};
 use formatter::Console;
 
 pub(crate) const TOOL: Tool = Tool {

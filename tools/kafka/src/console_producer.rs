@@ -11,8 +11,8 @@ use jackdaw_terminal::output::CliError;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::client_properties::ClientProperties;
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, talk};
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::talk;
 use reader::LineReader;
 
 const READ_BUFFER: usize = 256 << 10;

@@ -15,8 +15,9 @@ use jackdaw_protocol::messages::ResponseError;
 use jackdaw_terminal::output::{CliError, column_width};
 
 use crate::bootstrap::Bootstrap;
-use crate::options::{CONNECTION, Flag, Options, Syntax, usage};
-use crate::{Tool, exception, joined, print, talk};
+use crate::exception;
+use crate::options::{CONNECTION, Flag, Options, Syntax, Tool, usage};
+use crate::printing::{joined, print, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-consumer-groups",

@@ -12,8 +12,8 @@ use jackdaw_terminal::output::CliError;
 use jackdaw_terminal::stop::Stop;
 
 use crate::client_properties::ClientProperties;
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, print, talk};
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print, talk};
 use date_format::DateFormat;
 
 const MEBIBYTE: f64 = 1024.0 * 1024.0;

@@ -12,9 +12,10 @@ use jackdaw_terminal::output::CliError;
 use serde::Deserialize;
 
 use crate::bootstrap::{BROKERS, Bootstrap};
+use crate::exception;
 use crate::json_file::{JsonFile, TopicPartition};
-use crate::options::{Flag, Options, Syntax};
-use crate::{Tool, exception, print, print_error, talk};
+use crate::options::{Flag, Options, Syntax, Tool};
+use crate::printing::{print, print_error, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-delete-records",

@@ -10,8 +10,9 @@ use jackdaw_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse, Update
 use jackdaw_terminal::output::CliError;
 
 use crate::bootstrap::{BROKERS, Bootstrap, CONTROLLERS};
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, exception, print, talk};
+use crate::exception;
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print, talk};
 use releases::METADATA_VERSION;
 
 pub(crate) const TOOL: Tool = Tool {

@@ -7,9 +7,10 @@ use jackdaw_client::{LATEST, READ_UNCOMMITTED};
 use jackdaw_terminal::output::CliError;
 
 use crate::bootstrap::Bootstrap;
-use crate::options::{CONNECTION, Flag, Options, Syntax, usage};
+use crate::exception;
+use crate::options::{CONNECTION, Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print, print_error, talk};
 use crate::topic_filter::TopicFilter;
-use crate::{Tool, exception, print, print_error, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-get-offsets",

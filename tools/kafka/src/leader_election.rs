@@ -10,9 +10,10 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::bootstrap::{BROKERS, Bootstrap};
+use crate::exception;
 use crate::json_file::{JsonFile, TopicPartition};
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, exception, joined, print, talk};
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{joined, print, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-leader-election",

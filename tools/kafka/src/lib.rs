@@ -8,8 +8,6 @@
 //!
 //! Reading order: this file, `options`, `bootstrap`, `client_properties`, then `topics` as an example of a tool. The two tools
 //! that need the broker are in `tools/src/kafka_tools.rs`.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
@@ -32,22 +30,20 @@ mod leader_election;
 mod log_dirs;
 mod metadata_quorum;
 pub mod options;
+pub mod printing;
 mod producer_perf_test;
 mod reassign_partitions;
 mod topic_filter;
 mod topics;
 
 use std::ffi::{OsStr, OsString};
-use std::fmt::Display;
-use std::io::{self, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
-use jackdaw_client::ClientError;
-use jackdaw_terminal::output::{self, CliError};
-use jackdaw_terminal::runtime;
+use jackdaw_terminal::output;
 
-use options::{Flag, Options, Syntax};
+use options::{Options, Tool};
+use printing::finish;
 
 /// The tools that are clients of a cluster. `packaging/kafka-tools` lists the names of all tools for the links.
 const TOOLS: &[&Tool] = &[
@@ -76,18 +72,6 @@ pub const HELP: &str = "Scripts can also call Kafka's tools, such as `jackdaw ka
     kafka-broker-api-versions, kafka-console-producer, kafka-console-consumer, kafka-producer-perf-test, \
     kafka-consumer-perf-test, kafka-acls, kafka-cluster, kafka-metadata-quorum, kafka-features, kafka-leader-election, \
     kafka-delete-records, kafka-log-dirs and kafka-reassign-partitions.";
-
-/// An emulated tool.
-pub struct Tool {
-    /// The name of Kafka's script, without `.sh`.
-    pub name: &'static str,
-    /// One sentence for `--help`.
-    pub about: &'static str,
-    pub syntax: Syntax,
-    /// The supported flags, in groups, so that tools can share some. `--help` and `--version` are implied.
-    pub flags: &'static [&'static [Flag]],
-    pub run: fn(&Options) -> ExitCode,
-}
 
 /// Runs the tool that the process's arguments select, or returns `None` if they select none. `local_tools` are the
 /// caller's own tools, which need the broker's code.
@@ -121,60 +105,4 @@ fn select<'a>(arguments: &'a [OsString], local_tools: &[&'static Tool]) -> Optio
     }
     let (command, rest) = rest.split_first()?;
     Some((find(command)?, rest))
-}
-
-/// Runs a tool that is a client of a cluster, and ends as [`finish`] does.
-fn talk(tool: impl Future<Output = Result<(), CliError>>) -> ExitCode {
-    finish(runtime::block_on(Box::pin(tool)))
-}
-
-/// Prints the error, if any. Kafka's tools exit with 1 after every kind of failure.
-pub fn finish(result: Result<(), CliError>) -> ExitCode {
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(CliError::Io { error, .. }) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
-        Err(CliError::Reported) => ExitCode::FAILURE,
-        Err(error) => {
-            print_error(&exception::describe(&error));
-            ExitCode::FAILURE
-        }
-    }
-}
-
-/// The broker's own message if it sent one, which is what Kafka's tools print.
-fn message(error: &CliError) -> String {
-    match error {
-        CliError::Client(ClientError::Kafka { message: Some(message), .. }) if !message.is_empty() => message.clone(),
-        other => other.to_string(),
-    }
-}
-
-fn joined(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
-}
-
-/// Prints one line to standard output. Tabs pass, because Kafka's formats contain them; other unsafe characters are
-/// escaped. As in Java, a closed pipe is no error, because the tool may still have changes to make.
-pub fn print(text: &str) -> Result<(), CliError> {
-    print_ending(text, "\n")
-}
-
-/// Like [`print`], with another end than a line break.
-fn print_ending(text: &str, end: &str) -> Result<(), CliError> {
-    let (cells, mut out) = (text.split('\t').map(output::visible), io::stdout());
-    match write!(out, "{}{end}", joined(cells, "\t")).and_then(|()| out.flush()) {
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(CliError::stdout(error)),
-        _ => Ok(()),
-    }
-}
-
-/// Prints a JSON document on one line. Escaping does not change its meaning.
-fn print_json(value: &serde_json::Value) -> Result<(), CliError> {
-    output::write_json_line(value).map_err(CliError::stdout)
-}
-
-/// Prints one escaped line to standard error, without a prefix.
-pub fn print_error(text: &str) {
-    // There is nowhere to report that standard error is closed.
-    let _ = writeln!(io::stderr(), "{}", output::visible(text));
 }

@@ -11,8 +11,9 @@ use jackdaw_terminal::output::CliError;
 use serde_json::{Value, json};
 
 use crate::bootstrap::{BROKERS, Bootstrap};
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, exception, joined, print, print_json, talk};
+use crate::exception;
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{joined, print, print_json, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-log-dirs",

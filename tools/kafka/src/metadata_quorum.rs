@@ -9,8 +9,8 @@ use jackdaw_protocol::messages::describe_quorum_response::{Listener, Node, Parti
 use jackdaw_terminal::output::{CliError, column_width};
 
 use crate::bootstrap::{BROKERS, Bootstrap, CONTROLLERS};
-use crate::options::{Flag, Options, Syntax};
-use crate::{Tool, joined, print, talk};
+use crate::options::{Flag, Options, Syntax, Tool};
+use crate::printing::{joined, print, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-metadata-quorum",

@@ -4,13 +4,26 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::path::Path;
+use std::process::ExitCode;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use jackdaw_client::Client;
 use jackdaw_terminal::output::{self, CliError};
 
-use crate::{Tool, print_error};
+use crate::printing::print_error;
+
+/// An emulated tool.
+pub struct Tool {
+    /// The name of Kafka's script, without `.sh`.
+    pub name: &'static str,
+    /// One sentence for `--help`.
+    pub about: &'static str,
+    pub syntax: Syntax,
+    /// The supported flags, in groups, so that tools can share some. `--help` and `--version` are implied.
+    pub flags: &'static [&'static [Flag]],
+    pub run: fn(&Options) -> ExitCode,
+}
 
 /// The library that parses the real tool's command line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

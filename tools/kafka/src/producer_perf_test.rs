@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use crate::client_properties::ClientProperties;
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, print, talk};
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{print, talk};
 use statistics::Statistics;
 
 /// Records are generated in chunks of about this size. Their latency includes the wait in the chunk.

@@ -18,8 +18,9 @@ use jackdaw_commands::cluster::moves::{Reassignment, request_reassignments};
 use jackdaw_terminal::output::CliError;
 
 use crate::bootstrap::{BROKERS, Bootstrap, CONTROLLERS};
-use crate::options::{Flag, Options, Syntax, usage};
-use crate::{Tool, exception, joined, print, print_ending, talk};
+use crate::exception;
+use crate::options::{Flag, Options, Syntax, Tool, usage};
+use crate::printing::{joined, print, print_ending, talk};
 use directories::Directories;
 use plan::{Plan, plural};
 

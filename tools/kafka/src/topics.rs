@@ -13,9 +13,10 @@ use jackdaw_protocol::messages::{BrokerId, CreatePartitionsRequest, ResponseErro
 use jackdaw_terminal::output::CliError;
 
 use crate::bootstrap::Bootstrap;
-use crate::options::{CONNECTION, Flag, Options, Syntax, usage};
+use crate::exception;
+use crate::options::{CONNECTION, Flag, Options, Syntax, Tool, usage};
+use crate::printing::{message, print, talk};
 use crate::topic_filter::TopicFilter;
-use crate::{Tool, exception, message, print, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-topics",

@@ -9,8 +9,6 @@
 //! 3. `export` and the import are offline, and reject a directory that a broker has locked. `source` is a log directory of Kafka,
 //!    `image` its metadata, `retention` the settings that decide deletions, and `plan` what is imported.
 //!    The import itself needs the broker (`tools/src/log/import.rs`).
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

@@ -2,8 +2,6 @@
 //!
 //! Reading order: `produce`, with its `input`, `batches` and `sender`; then `consume`, with its `session`, `fetcher`, `leader`
 //! and `sink`.
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

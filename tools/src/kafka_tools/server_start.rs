@@ -5,8 +5,8 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 
-use jackdaw_kafka_tools::options::{Flag, Options, Syntax, usage};
-use jackdaw_kafka_tools::{Tool, finish};
+use jackdaw_kafka_tools::options::{Flag, Options, Syntax, Tool, usage};
+use jackdaw_kafka_tools::printing::finish;
 use jackdaw_terminal::output::CliError;
 
 use crate::serve::{self, ServeArgs};

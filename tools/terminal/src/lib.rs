@@ -4,8 +4,6 @@
 //! `stop` (signals), `timestamp` (times in the wrong unit), `secrets` (values that are not shown), `input_file` and
 //! `schema_file` (files that users pass), `registry` (the options for a Schema Registry), `target` (the profile and the
 //! cluster of a command), `duration` (options with a default unit), `record_data` (integers and keys in records).
-//!
-//! This crate is internal to the `jackdaw` binary, and has no stable interface.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 

@@ -31,8 +31,9 @@ use jackdaw_terminal::duration::Unit;
 use jackdaw_terminal::output;
 use serde_json::json;
 
+use super::args::RunArgs;
 use super::environment::setup;
-use super::{RunArgs, RunError, block_on, told_to_end};
+use super::exit::{RunError, block_on, interruption};
 use shell::Failure;
 use step::Step;
 
@@ -88,7 +89,7 @@ pub(super) fn run(args: &RunArgs) -> Result<bool, RunError> {
     };
     std::fs::create_dir_all(&args.out).map_err(|error| RunError::system(&args.out.display().to_string(), error))?;
     let out = setup::absolute(&args.out)?;
-    std::thread::spawn(|| block_on(async { Ok(told_to_end().await.map(|()| shell::interrupt())) }));
+    std::thread::spawn(|| block_on(async { Ok(interruption().await.map(|()| shell::interrupt())) }));
 
     let [next, passed, failed] = [0; 3].map(AtomicU64::new);
     let work = || -> Result<(), RunError> {

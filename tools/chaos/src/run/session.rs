@@ -13,8 +13,10 @@ use jackdaw_terminal::output;
 use rustix::process::Signal;
 
 use super::admin::Admin;
+use super::args::RunArgs;
 use super::environment::node::Target;
 use super::environment::setup::{self, Means};
+use super::exit::RunError;
 use super::faults::final_phase;
 use super::faults::nemesis::Nemesis;
 use super::faults::schedule::{Kind, Schedule};
@@ -29,7 +31,6 @@ use super::workloads::history::Recorder;
 use super::workloads::load::{Key, Load, key_name};
 use super::workloads::transactional_producer::TRANSACTION;
 use super::workloads::{compacted_topic, consumer, copier, offset_checks, rdkafka, share_group};
-use super::{RunArgs, RunError};
 
 pub(super) const TOPIC: &str = "chaos";
 /// What transactions write, and where it is copied to.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use jackdaw_log_tools::bucket::AuditBucket;
 
-use super::RunError;
 use super::environment::node::Target;
+use super::exit::RunError;
 use super::faults::nemesis::Nemesis;
 use super::report::bucket;
 use super::report::restores::{self, Snapshot};

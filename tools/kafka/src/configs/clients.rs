@@ -9,8 +9,9 @@ use jackdaw_security::sasl::scram::{MAX_ITERATIONS, MIN_ITERATIONS};
 use jackdaw_terminal::output::CliError;
 
 use super::{Changes, Entity};
+use crate::exception;
 use crate::options::usage;
-use crate::{exception, joined, print};
+use crate::printing::{joined, print};
 
 fn quota_type(kind: &str) -> &'static str {
     match kind {

@@ -16,7 +16,7 @@ use jackdaw_terminal::output::CliError;
 
 use super::{Entity, singular};
 use crate::options::{retry, usage};
-use crate::{joined, print};
+use crate::printing::{joined, print};
 
 /// The resource type of an entity type, if it is one.
 pub(super) fn code(kind: &str) -> Option<i8> {

@@ -12,7 +12,7 @@ use jackdaw_terminal::output::CliError;
 
 use crate::client_properties::is_true;
 use crate::options::{Options, usage};
-use crate::print_error;
+use crate::printing::print_error;
 
 /// The columns in their order, with the properties that enable them.
 const COLUMNS: [(&str, Column); 8] = [

@@ -12,7 +12,7 @@ use jackdaw_terminal::output::CliError;
 
 use super::{find_consumers, print_rows, report, row, selected, width};
 use crate::options::Options;
-use crate::{joined, print, print_error};
+use crate::printing::{joined, print, print_error};
 
 /// A column: its heading, its least width, and whether it grows with its cells.
 type Column = (&'static str, usize, bool);

@@ -15,7 +15,7 @@ use jiff::{Span, SpanRelativeTo};
 
 use super::{find_consumers, partitions, print_rows, report, row, selected, width};
 use crate::options::{Flag, Options, usage};
-use crate::{joined, print, print_error};
+use crate::printing::{joined, print, print_error};
 
 pub(super) const FLAGS: &[Flag] = &[
     Flag::switch("all-topics", "Reset all partitions that have a committed offset"),

@@ -16,7 +16,7 @@ use uuid::Uuid;
 use super::endpoint;
 use crate::bootstrap::Bootstrap;
 use crate::options::{Options, usage};
-use crate::{joined, print};
+use crate::printing::{joined, print};
 
 /// Shorter than the client's own timeout, so that the controller's error arrives.
 const TIMEOUT_MS: i32 = 25_000;

@@ -11,7 +11,8 @@ use jackdaw_protocol::messages::{AlterReplicaLogDirsRequest, ResponseError};
 use jackdaw_terminal::output::CliError;
 
 use super::plan::{Paths, Replica, plural};
-use crate::{exception, joined, log_dirs, print};
+use crate::printing::{joined, print};
+use crate::{exception, log_dirs};
 
 const BACKOFF: Duration = Duration::from_millis(100);
 

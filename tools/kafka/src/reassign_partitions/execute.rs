@@ -11,9 +11,10 @@ use super::directories::{self, Directories};
 use super::plan::{self, Plan, plural};
 use super::{state, throttles};
 use crate::bootstrap::Bootstrap;
+use crate::exception;
 use crate::json_file::TopicPartition;
 use crate::options::Options;
-use crate::{exception, joined, print, print_error, print_json};
+use crate::printing::{joined, print, print_error, print_json};
 
 pub(super) async fn execute(
     bootstrap: &Bootstrap,

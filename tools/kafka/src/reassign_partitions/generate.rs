@@ -11,9 +11,10 @@ use super::directories::Directories;
 use super::plan::{self, Assignment, Paths};
 use super::state;
 use crate::bootstrap::Bootstrap;
+use crate::exception;
 use crate::json_file::{JsonFile, TopicPartition};
 use crate::options::Options;
-use crate::{exception, joined, print, print_json};
+use crate::printing::{joined, print, print_json};
 
 #[derive(Deserialize)]
 #[serde(expecting = "an object")]

@@ -8,7 +8,7 @@ use jackdaw_terminal::output::CliError;
 use super::plan::{self, Assignment, Plan, plural};
 use super::state::Reassignments;
 use crate::json_file::TopicPartition;
-use crate::{joined, print};
+use crate::printing::{joined, print};
 
 const LEADER_RATE: &str = "leader.replication.throttled.rate";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";

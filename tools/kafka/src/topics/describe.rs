@@ -11,7 +11,7 @@ use jackdaw_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest};
 use jackdaw_terminal::output::CliError;
 
 use crate::options::Options;
-use crate::{joined, print};
+use crate::printing::{joined, print};
 
 /// The flags that select partitions, in the order of [`conditions`].
 pub(super) const FILTERS: &[&str] =

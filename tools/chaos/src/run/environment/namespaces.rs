@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::links::Links;
 use super::switch::{Switch, device_name};
-use crate::run::RunError;
+use crate::run::exit::RunError;
 
 /// The last byte of the harness's own address; nodes have their ids.
 pub(crate) const HARNESS: u8 = 254;
@@ -62,14 +62,14 @@ pub(crate) async fn enter() -> io::Result<u8> {
     let mut ended = tokio::task::spawn_blocking(move || run.wait());
     let early = tokio::select! {
         status = &mut ended => Some(status),
-        _ = crate::run::told_to_end() => None,
+        _ = crate::run::interruption() => None,
     };
     drop(input);
     let status = match early {
         Some(status) => status,
         None => ended.await,
     };
-    Ok(status??.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(crate::run::UNABLE))
+    Ok(status??.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(crate::run::exit::UNABLE))
 }
 
 /// Inside of the namespaces: returns when the process outside is told to end, or is gone.
@@ -81,7 +81,7 @@ pub(crate) async fn outside_ends() {
         drop(ends);
         // Whatever holds the run up ends with it.
         std::thread::sleep(LAST_STEPS);
-        std::process::exit(i32::from(crate::run::INTERRUPTED));
+        std::process::exit(i32::from(crate::run::exit::INTERRUPTED));
     });
     let _ = ended.await;
 }

@@ -13,7 +13,7 @@ use super::namespaces::Namespace;
 use super::proxy::Pids;
 use super::volume::Volume;
 use super::{namespaces, system};
-use crate::run::RunError;
+use crate::run::exit::RunError;
 use crate::run::node_settings::NodeSettings;
 
 /// How long a clean stop may take before the process is killed; that is told.

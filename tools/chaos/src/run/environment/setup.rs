@@ -11,9 +11,10 @@ use super::node::{Node, Plan, Target};
 use super::proxy::{self, Pids};
 use super::store::ObjectStore;
 use super::volume::{self, Volume};
+use crate::run::args::RunArgs;
+use crate::run::exit::RunError;
 use crate::run::faults::schedule::{Kind, Need, Schedule};
 use crate::run::workloads::group_settings;
-use crate::run::{RunArgs, RunError};
 
 /// The disks of all nodes lie in memory: what they may take beside their size.
 const SPARE_MIB: u64 = 64;

@@ -15,7 +15,7 @@ use jackdaw_tiered::store_settings;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::namespaces::{self, Namespace};
-use crate::run::{RunError, block_on, finish};
+use crate::run::exit::{RunError, block_on, finish};
 
 /// The pause after a failed `accept`.
 const BACKOFF: Duration = Duration::from_millis(20);

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::run::RunError;
+use crate::run::exit::RunError;
 
 /// Runs it to its end; what it complains about is the error.
 pub(crate) fn run(command: &mut Command) -> Result<(), RunError> {

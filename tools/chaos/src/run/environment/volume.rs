@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use clap::ValueEnum;
 
 use super::system;
-use crate::run::RunError;
+use crate::run::exit::RunError;
 
 /// Shuts a file system down without writing its journal (`FS_IOC_SHUTDOWN`, flag 2): what was not synced is gone.
 const CUTTER: &str = "\

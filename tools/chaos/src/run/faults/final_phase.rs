@@ -10,11 +10,12 @@ use jackdaw_client::{READ_COMMITTED, READ_UNCOMMITTED};
 use super::nemesis::Nemesis;
 use super::schedule::{Fault, Kind};
 use crate::run::admin::Admin;
+use crate::run::exit::RunError;
 use crate::run::report::timeline::{Happened, millis};
+use crate::run::session;
 use crate::run::workloads::consumer::{self, Consumer};
 use crate::run::workloads::history::Recorder;
 use crate::run::workloads::load::{Key, Load, key_name};
-use crate::run::{RunError, session};
 
 /// How long a group may take to commit the end of every partition: some members may have to be missed first.
 pub(crate) const CATCH_UP: Duration = Duration::from_secs(60);

@@ -11,8 +11,8 @@ use super::min_isr::MINIMUM;
 use super::multi_step::{LOOK, Missed, Pair, STEP};
 use super::nemesis::Nemesis;
 use super::victim::others_have_all;
-use crate::run::RunError;
 use crate::run::admin::Eligible;
+use crate::run::exit::RunError;
 
 /// How long the pair acknowledges records before the first node stops.
 const WRITING: Duration = Duration::from_secs(1);

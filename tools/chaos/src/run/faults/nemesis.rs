@@ -8,11 +8,11 @@ use rustix::process::Signal;
 
 use super::multi_step::{Missed, Undo};
 use super::schedule::{Fault, Kind};
-use crate::run::RunError;
 use crate::run::admin::Admin;
 use crate::run::environment::links::Links;
 use crate::run::environment::node::{Node, Plan, SNAPSHOT_BYTES, Target};
 use crate::run::environment::store::ObjectStore;
+use crate::run::exit::RunError;
 use crate::run::workloads::load::Key;
 
 /// How long it may take to learn who leads, before somebody is taken by chance.

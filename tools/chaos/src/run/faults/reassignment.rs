@@ -7,7 +7,7 @@ use rand::seq::SliceRandom;
 
 use super::multi_step::Missed;
 use super::nemesis::Nemesis;
-use crate::run::RunError;
+use crate::run::exit::RunError;
 
 impl Nemesis {
     /// New orders of the replicas of all partitions: the first of them is the preferred leader.

@@ -8,7 +8,7 @@ use jackdaw_checker::entry::Mark;
 
 use super::nemesis::{Done, Nemesis};
 use super::schedule::{Fault, Kind, Schedule};
-use crate::run::RunError;
+use crate::run::exit::RunError;
 use crate::run::report::timeline::{Happened, millis};
 use crate::run::session::{HEAL_MAX, say, settle};
 use crate::run::workloads::history::Recorder;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::multi_step::{LOOK, STEP};
 use super::nemesis::Nemesis;
-use crate::run::RunError;
+use crate::run::exit::RunError;
 
 /// What a node logs when it waits for the other voters, and what it prints when it serves.
 const WAITS: &str = "has an empty metadata log";

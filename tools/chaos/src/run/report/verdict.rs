@@ -14,15 +14,17 @@ use super::replicas::{Comparison, Replica};
 use super::restores::Restored;
 use super::timeline::{Happened, Timeline};
 use super::{incidents, loss, plot};
+use crate::run::args::RunArgs;
 use crate::run::environment::node::Target;
+use crate::run::exit::RunError;
 use crate::run::faults::nemesis::Nemesis;
 use crate::run::faults::schedule::Kind;
 use crate::run::random_config::Drawn;
+use crate::run::session;
 use crate::run::workloads::diskless::Activity;
 use crate::run::workloads::history::Recorder;
 use crate::run::workloads::load::key_name;
 use crate::run::workloads::{compacted_topic, offset_checks, table};
-use crate::run::{RunArgs, RunError, session};
 
 /// What is left when the nodes have stopped.
 #[derive(Default)]

@@ -12,7 +12,7 @@ use super::rdkafka::Helper;
 use super::{
     consumer, consumer_group, copier, group_member, observer, producer, rdkafka, share_group, transactional_writer,
 };
-use crate::run::RunError;
+use crate::run::exit::RunError;
 
 /// Clients at work.
 pub(crate) struct Workload {

@@ -11,7 +11,7 @@ use std::time::Instant;
 use jackdaw_checker::entry::{Ends, Entry, EntryType, Function, Mark, Micro};
 
 use super::load::Key;
-use crate::run::RunError;
+use crate::run::exit::RunError;
 use crate::run::report::loss;
 
 /// Complaints that are kept, each once with its count. Who meets the same trouble with each request says it in other words at most

@@ -19,7 +19,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::history::Recorder;
 use super::load::Load;
 use super::transactional_producer::TIMEOUT;
-use crate::run::RunError;
+use crate::run::exit::RunError;
 
 const PROGRAM: &str = include_str!("rdkafka.py");
 /// What a helper may take to end after it was told to.
