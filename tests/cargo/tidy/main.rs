@@ -6,10 +6,11 @@
 #![allow(clippy::disallowed_methods, reason = "this test reads the tree")]
 
 mod apis;
-mod circles;
 mod crates;
+mod cycles;
 mod discards;
 mod features;
+mod imports;
 mod layout;
 mod manual;
 mod names;
