@@ -2,7 +2,7 @@
 //!
 //! Reading order: this file, `serve`, `dev`; then `cluster`, `log` and `kafka_tools`, which add the commands that work on a
 //! node's metadata. `spellings` rewrites a command line, `profile` completes it, and `hints` explains one that fails to parse.
-//! `help` groups the commands. All other commands are in the internal crates under `tools/`.
+//! `help` groups the commands. All other commands are in the other crates under `tools/`.
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
@@ -12,6 +12,7 @@ mod help;
 mod hints;
 mod kafka_tools;
 mod log;
+mod permissions;
 mod profile;
 mod serve;
 mod shell;

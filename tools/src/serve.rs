@@ -33,6 +33,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use crate::permissions::keep_new_files_private;
 use declarations::{Declarations, Endpoint};
 use formatted::Formatted;
 
@@ -97,6 +98,7 @@ const BLOCKING_THREADS: usize = 512;
 
 /// Runs a broker until SIGTERM, SIGINT or SIGHUP.
 pub(crate) fn run(args: ServeArgs) -> ExitCode {
+    keep_new_files_private();
     if args.exit_with_stdin {
         std::thread::spawn(|| {
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());

@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::net::{SocketAddr, TcpListener};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -21,6 +22,22 @@ fn says(output: &Output, words: &[&str]) {
         assert!(text.contains(word), "{text:?} should name {word:?}");
     }
     assert!(!text.contains("panicked"), "{text}");
+}
+
+#[test]
+fn other_local_users_cannot_read_records_or_the_store() {
+    let scratch = TempDir::new().unwrap();
+    let (data, store) = (scratch.path().join("data"), scratch.path().join("store"));
+    // As a mount point would, the log directory exists, and is open to all.
+    std::fs::create_dir(&data).unwrap();
+    let broker =
+        Options::new().data_dir(&data).set("remote.log.storage.url", format!("file://{}", store.display())).start();
+    requests::create_topic(&mut broker.client(), "payroll", 1);
+    let (partition, file) = (data.join("payroll-0"), data.join("meta.properties"));
+    broker.wait_for("the log and the store", || partition.exists() && store.exists());
+    for path in [partition, file, store] {
+        assert_eq!(path.metadata().unwrap().mode() & 0o007, 0, "{}", path.display());
+    }
 }
 
 #[test]

@@ -34,6 +34,7 @@ use jackdaw_tiered::{Remote, Store};
 use uuid::Uuid;
 
 use super::handover;
+use crate::permissions::keep_new_files_private;
 use contents::{Contents, Selection};
 use source::{Checkpoint, failed};
 use summary::Summary;
@@ -134,6 +135,7 @@ impl Job<'_> {
 }
 
 pub(super) async fn run(args: &RestoreArgs, output: OutputArgs) -> Result<(), CliError> {
+    keep_new_files_private();
     let config = load_config(&args.from, args.config.clone(), args.overrides.clone())?;
     let node = args.node_id.unwrap_or(config.node_id);
     check_brokers(&args.brokers, node)?;

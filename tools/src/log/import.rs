@@ -29,6 +29,7 @@ use serde_json::json;
 use thiserror::Error;
 use uuid::Uuid;
 
+use crate::permissions::keep_new_files_private;
 use target::Target;
 
 /// Import (migrate) topics from the log directories of a stopped Apache Kafka cluster
@@ -181,6 +182,7 @@ impl ImportError {
 
 /// Runs the command.
 pub(super) fn run(args: &ImportArgs) -> ExitCode {
+    keep_new_files_private();
     match import(args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

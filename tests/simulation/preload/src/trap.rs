@@ -18,7 +18,7 @@ const HARMLESS: &[i64] = &[
     SYS_rt_sigreturn, SYS_lseek, SYS_read, SYS_close, SYS_mmap, SYS_munmap, SYS_mprotect, SYS_madvise, SYS_mremap, SYS_brk,
     SYS_mincore, SYS_fadvise64, SYS_getdents64, SYS_fcntl, SYS_flock, SYS_ioctl, SYS_fchmod, SYS_futex, SYS_clone, SYS_clone3,
     SYS_rseq, SYS_set_robust_list, SYS_sigaltstack, SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_tgkill, SYS_prctl, SYS_prlimit64,
-    SYS_sched_getaffinity, SYS_getpid, SYS_gettid, SYS_geteuid, SYS_getegid, SYS_getrandom, SYS_eventfd2, SYS_memfd_create,
+    SYS_sched_getaffinity, SYS_getpid, SYS_gettid, SYS_geteuid, SYS_getegid, SYS_umask, SYS_getrandom, SYS_eventfd2, SYS_memfd_create,
     SYS_socketpair, SYS_poll, SYS_exit, SYS_exit_group,
 ];
 
