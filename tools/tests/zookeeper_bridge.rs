@@ -2,7 +2,7 @@
 
 use std::process::{Child, Command};
 
-use jackdaw_test_support::broker::{binary, repository};
+use jackdaw_test_support::broker::{Options, binary, repository};
 use jackdaw_test_support::cluster::Cluster;
 use jackdaw_test_support::commands::{Ended, run};
 use rustix::process::{Pid, Signal, kill_process};
@@ -71,9 +71,9 @@ impl Drop for ZooKeeper {
     }
 }
 
-fn bridge_command(cluster: &Cluster, zookeeper: &str) -> Command {
+fn bridge_command(bootstrap: &str, zookeeper: &str) -> Command {
     let mut command = Command::new(binary());
-    command.args(["zookeeper-bridge", "-b", &cluster.bootstrap(), "--zookeeper", zookeeper, "--interval", "200ms"]);
+    command.args(["zookeeper-bridge", "-b", bootstrap, "--zookeeper", zookeeper, "--interval", "200ms"]);
     command
 }
 
@@ -83,9 +83,9 @@ struct Bridge {
 }
 
 impl Bridge {
-    fn start(cluster: &Cluster, zookeeper: &ZooKeeper, options: &[&str]) -> Bridge {
+    fn start(bootstrap: &str, zookeeper: &ZooKeeper, options: &[&str]) -> Bridge {
         let log = NamedTempFile::new().unwrap();
-        let mut command = bridge_command(cluster, &format!("{}{CHROOT}", zookeeper.address));
+        let mut command = bridge_command(bootstrap, &format!("{}{CHROOT}", zookeeper.address));
         Bridge { process: command.args(options).stderr(log.reopen().unwrap()).spawn().unwrap(), log }
     }
 
@@ -131,7 +131,7 @@ fn the_bridge_keeps_zookeeper_and_the_cluster_consistent() {
     cluster.jackdaw(&["topic", "create", "orders", "-p", "3", "-r", "3", "--config", "retention.ms=123456789"]);
     cluster.jackdaw(&["topic", "create", "doomed"]);
 
-    let bridge = Bridge::start(&cluster, &zookeeper, &[]);
+    let bridge = Bridge::start(&cluster.bootstrap(), &zookeeper, &[]);
     bridge.wait_for_log(&cluster, "ready: published");
     assert_eq!(zookeeper.get("/brokers/ids/2").unwrap()["port"], cluster.address(2).port());
     zookeeper.create("/consumers/group", "42");
@@ -142,7 +142,7 @@ fn the_bridge_keeps_zookeeper_and_the_cluster_consistent() {
 
     let options = ["--allow-delete", "--allow-alter-configs", "--session-timeout", "3s"];
     let bridge = changes_during_downtime_are_applied(&cluster, &zookeeper, &options);
-    let standby = Bridge::start(&cluster, &zookeeper, &options);
+    let standby = Bridge::start(&cluster.bootstrap(), &zookeeper, &options);
     standby.wait_for_log(&cluster, "standing by");
     bridge.signal(Signal::STOP);
     standby.wait_for_log(&cluster, "ready: published");
@@ -166,6 +166,40 @@ fn the_bridge_keeps_zookeeper_and_the_cluster_consistent() {
     bridge.wait_for_log(&cluster, "cannot read the cluster's metadata");
     assert!(zookeeper.leader("orders", 2).is_some());
     bridge.stop(Signal::TERM);
+}
+
+#[test]
+fn a_bridge_with_credentials_creates_no_topic_unless_that_is_allowed() {
+    const MODULE: &str =
+        "org.apache.kafka.common.security.plain.PlainLoginModule required username=ann password=secret";
+    let zookeeper = ZooKeeper::start();
+    let broker = Options::new()
+        .set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT")
+        .set("sasl.enabled.mechanisms", "PLAIN")
+        .set("sasl.mechanism.inter.broker.protocol", "PLAIN")
+        .set("listener.name.plaintext.plain.sasl.jaas.config", format!("{MODULE} user_ann=secret;"))
+        .start();
+    let properties = NamedTempFile::new().unwrap();
+    std::fs::write(
+        &properties,
+        format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={MODULE};"),
+    )
+    .unwrap();
+    let request_topic = |options: &[&str]| {
+        let options = [&["--command-config", properties.path().to_str().unwrap()], options].concat();
+        let bridge = Bridge::start(&broker.address().to_string(), &zookeeper, &options);
+        broker.wait_for("the bridge", || bridge.log().contains("ready: published"));
+        zookeeper.create("/brokers/topics/orders", r#"{"version":1,"partitions":{"0":[1]}}"#);
+        bridge
+    };
+
+    let bridge = request_topic(&[]);
+    broker.wait_for("the rejection", || bridge.log().contains("the bridge runs without --allow-create"));
+    broker.wait_for("the request to be removed", || zookeeper.get("/brokers/topics/orders").is_none());
+    bridge.stop(Signal::TERM);
+
+    let _bridge = request_topic(&["--allow-create"]);
+    broker.wait_for("the topic", || zookeeper.leader("orders", 0) == Some(1));
 }
 
 fn old_tools_create_alter_and_describe(cluster: &Cluster, zookeeper: &ZooKeeper) {
@@ -210,7 +244,7 @@ fn changes_during_downtime_are_applied(cluster: &Cluster, zookeeper: &ZooKeeper,
     zookeeper.create("/brokers/topics/late", r#"{"version":1,"partitions":{"0":[2]}}"#);
     zookeeper.create("/admin/delete_topics/views", "");
     request_retention(zookeeper, "987654321");
-    let bridge = Bridge::start(cluster, zookeeper, options);
+    let bridge = Bridge::start(&cluster.bootstrap(), zookeeper, options);
     wait(cluster, "the topic that was requested meanwhile", || zookeeper.leader("late", 0) == Some(2));
     for name in ["doomed", "views"] {
         wait(cluster, "a deleted topic to be removed", || zookeeper.get(&format!("/brokers/topics/{name}")).is_none());
@@ -223,9 +257,10 @@ fn changes_during_downtime_are_applied(cluster: &Cluster, zookeeper: &ZooKeeper,
 fn kafkas_tree_is_refused(cluster: &Cluster, zookeeper: &ZooKeeper) {
     zookeeper.create("/real", "");
     zookeeper.create("/real/controller", r#"{"version":1,"brokerid":0,"timestamp":"1"}"#);
-    let refused = run(&mut bridge_command(cluster, &format!("{}{CHROOT}/real", zookeeper.address)), "").expect(1);
+    let refused =
+        run(&mut bridge_command(&cluster.bootstrap(), &format!("{}{CHROOT}/real", zookeeper.address)), "").expect(1);
     assert!(refused.err.contains("belongs to a running Kafka cluster"), "{}", refused.err);
     assert_eq!(zookeeper.get("/real/brokers"), None);
-    let usage = run(&mut bridge_command(cluster, "127.0.0.1:port"), "").expect(2);
+    let usage = run(&mut bridge_command(&cluster.bootstrap(), "127.0.0.1:port"), "").expect(2);
     assert!(usage.err.contains("is not HOST:PORT"), "{}", usage.err);
 }

@@ -49,8 +49,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Publish brokers, topics and leaders in ZooKeeper, for old clients
 ///
-/// Runs until it is interrupted. Topics and partitions that Kafka's old tools request in ZooKeeper are created in the
-/// cluster. A second bridge on the same ZooKeeper path is a standby. Requires ZooKeeper 3.6 or later.
+/// Runs until it is interrupted. Topics and partitions that Kafka's old tools request in ZooKeeper are created in a
+/// PLAINTEXT cluster. A second bridge on the same ZooKeeper path is a standby. Requires ZooKeeper 3.6 or later.
 #[derive(Debug, Args)]
 pub struct BridgeArgs {
     #[command(flatten)]
@@ -64,6 +64,9 @@ pub struct BridgeArgs {
     /// ZooKeeper session timeout; a standby takes over this long after a crash
     #[arg(long, value_name = "DURATION", default_value = "18s", value_parser = duration)]
     session_timeout: Duration,
+    /// Create topics and partitions also with TLS or SASL, as the bridge's principal, when a ZooKeeper client requests it
+    #[arg(long)]
+    allow_create: bool,
     /// Delete topics, with all records, when a ZooKeeper client requests it
     #[arg(long)]
     allow_delete: bool,
@@ -174,7 +177,11 @@ impl Bridge {
         let timestamp_ms = human::now_ms();
         let registration = Registration { session: session.id(), protocol: self.protocol, timestamp_ms };
         self.become_active(session, &registration).await?;
-        let permissions = Permissions { delete: self.args.allow_delete, alter_configs: self.args.allow_alter_configs };
+        let permissions = Permissions {
+            create: self.args.allow_create || self.protocol == "PLAINTEXT",
+            delete: self.args.allow_delete,
+            alter_configs: self.args.allow_alter_configs,
+        };
         let mut admin = Admin::new(permissions);
         // Whether the tree may differ from the cluster, and whether it ever matched in this session.
         let (mut outdated, mut announced) = (true, false);

@@ -22,9 +22,10 @@ use crate::topic::SOURCE_TOPIC;
 const CONFIG_INTERVAL: Duration = Duration::from_secs(30);
 const TOPICS_PER_DESCRIBE: usize = 200;
 
-/// The requests that can destroy records, and whether the operator has allowed them.
+/// The requests that the bridge executes. ZooKeeper authenticates no client, so it lends its principal only if the operator allows it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Permissions {
+    pub(super) create: bool,
     pub(super) delete: bool,
     pub(super) alter_configs: bool,
 }
@@ -146,6 +147,9 @@ impl Admin {
         let needs = |flag: &str| Err(Failure::Rejected(format!("the bridge runs without {flag}")));
         let result = match request {
             Request::Invalid(reason) => return Err(Failure::Rejected(reason.clone())),
+            Request::Create { .. } | Request::AddPartitions { .. } if !self.permissions.create => {
+                return needs("--allow-create");
+            }
             Request::Delete(_) if !self.permissions.delete => return needs("--allow-delete"),
             Request::AlterConfigs(_) if !self.permissions.alter_configs => return needs("--allow-alter-configs"),
             Request::Create { assignment, configs } => {
