@@ -26,7 +26,7 @@ jobs:
   extended:
     uses: ./.github/workflows/run.yml
     with:
-      command: tests/run extended lints programs cluster clients scenarios release # `hosts` needs Debian 12
+      command: tests/run extended lints programs cluster clients scenarios release upgrades # `hosts` needs Debian 12
       label: extended
 
   # One job for each stage, because a job may take six hours.

@@ -134,8 +134,8 @@ scenario_installers() { # NAME
     emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool 4.3.1 install' ;;
     streams-restore*) printf 'tests/clients/%s install\n' streams-and-connect-4.3.1/workload 'java/tool 4.3.1' ;;
     group-tools) printf '%s\n' 'tests/clients/java/tool 4.3.1 install' 'benches/peers/kafka install 4.3.1' ;;
-    rolling-upgrade)
-      echo tests/scenarios/released-build
+    rolling-upgrade*)
+      echo "tests/scenarios/released-build${1#rolling-upgrade}" | tr + ' '
       printf 'tests/clients/%s/workload install\n' java-4.3.1 confluent-kafka franz-go ;;
     group-failover)
       printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;

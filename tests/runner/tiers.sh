@@ -19,7 +19,7 @@ names_in() { table tiers | awk -v shard="$1" -v part="$2" '$1 == shard && $2 == 
 
 shard_of() { # COMMIT: the shard that CI runs besides the lints
   local candidates hash
-  mapfile -t candidates < <(shards | except lints hosts)
+  mapfile -t candidates < <(shards | except lints upgrades hosts)
   hash=$(git rev-parse --verify "$1^{commit}") && echo "${candidates[16#${hash:0:8} % ${#candidates[@]}]}"
 }
 
@@ -53,7 +53,7 @@ changed_files() { git diff --name-only --no-renames "$1" -- && git ls-files --ot
 
 compare_with_tiers() { # its input has every check, as PART or PART NAME
   awk '
-    NR == FNR {is_listed[$2]; for (i = 3; i <= NF; i++) if ($2 != "operator") rows[$2 " " $i]++; next}
+    NR == FNR {is_listed[$2]; for (i = 3; i <= NF; i++) if ($i !~ /\+/) rows[$2 " " $i]++; next}
     {exists[$0]}
     !($0 in rows) && !($0 in is_listed) {print "FAIL tiers " $0 " is in no tier: add it to tests/runner/tiers.txt"; failed = 1}
     END {
