@@ -24,7 +24,9 @@ const CLOCK_MARGIN_MS: i64 = 300_000;
 /// An owner number with the token of its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Claim {
+    /// The highest number owns the store.
     pub number: u32,
+    /// Identifies the cluster that has claimed the number.
     pub token: Uuid,
 }
 
@@ -41,10 +43,12 @@ pub enum Standing {
     Offered(Claim),
     /// It may create its owner object.
     Unclaimed,
+    /// It may not write or delete, for this reason.
     Fenced(Fenced),
 }
 
 impl Owners {
+    /// Whether the store has no owner object.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

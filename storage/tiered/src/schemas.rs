@@ -15,15 +15,18 @@ const MAGIC: [u8; 4] = *b"JDSR";
 /// The name of a copy of `_schemas`. A later copy of the same topic has a greater one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SchemasId {
+    /// The id of `_schemas`.
     pub topic_id: Uuid,
     /// The owner number of the cluster that wrote it.
     pub owner: u32,
+    /// The epoch of the leader that wrote it.
     pub leader_epoch: i32,
     /// The offset after the records that it covers.
     pub end_offset: i64,
 }
 
 impl SchemasId {
+    /// The key of the copy's object.
     pub fn key(self) -> String {
         let SchemasId { topic_id, owner, leader_epoch, end_offset } = self;
         format!("{DIRECTORY}/{topic_id}/{owner}-{leader_epoch}-{end_offset}")
@@ -46,6 +49,7 @@ impl SchemasId {
         Ok(listed.iter().filter_map(|object| Some((SchemasId::parse(&object.key)?, object.modified_ms))).collect())
     }
 
+    /// Uploads the copy.
     pub async fn put(self, store: &Store, batches: &[u8]) -> Result<()> {
         store.put(&self.key(), seal(MAGIC, batches)).await
     }
