@@ -43,6 +43,8 @@ pub enum Fault {
     Corrupt,
     /// A download gets status 404. The stored object stays.
     Missing,
+    /// The request is rejected with status 409 and the code `BlobArchived`.
+    Archived,
 }
 
 /// The kinds of requests.
@@ -247,6 +249,7 @@ async fn serve(state: Arc<Mutex<State>>, request: Request<Incoming>) -> io::Resu
             Fault::Slow(delay) => tokio::time::sleep(*delay).await,
             Fault::Hang => healed.changed().await.map_err(io::Error::other)?,
             Fault::Throttle => return Ok(error(StatusCode::SERVICE_UNAVAILABLE, "SlowDown").map(Full::new)),
+            Fault::Archived => return Ok(error(StatusCode::CONFLICT, "BlobArchived").map(Full::new)),
             Fault::Missing => return Ok(error(StatusCode::NOT_FOUND, "NoSuchKey").map(Full::new)),
             Fault::LoseResponse | Fault::Corrupt => {}
         }

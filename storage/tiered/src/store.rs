@@ -348,11 +348,14 @@ impl Store {
     ) -> Result<T> {
         let Shared { timeout, recorder, handle, url, .. } = &*self.shared;
         let timeout = timeout.saturating_mul(if request == Request::BulkPut { BULK_TIMEOUTS } else { 1 });
-        let is_get = request == Request::Get;
+        let (is_get, is_put) = (request == Request::Get, matches!(request, Request::Put | Request::BulkPut));
         let result = match tokio::time::timeout(timeout, send).await {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(error)) if is_get && is_missing_object(&error) => Err(Error::NotFound { key: key.to_owned() }),
-            Ok(Err(object_store::Error::AlreadyExists { .. })) => Err(Error::AlreadyExists { key: key.to_owned() }),
+            // The client maps every status 409 to this error, and Azure also responds so for an archived object.
+            Ok(Err(object_store::Error::AlreadyExists { .. })) if is_put => {
+                Err(Error::AlreadyExists { key: key.to_owned() })
+            }
             Ok(Err(error)) => Err(Error::unavailable(key, describe(&error))),
             Err(_) => Err(Error::unavailable(key, format!("timed out after {} ms", timeout.as_millis()))),
         };

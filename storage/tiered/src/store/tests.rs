@@ -131,6 +131,14 @@ async fn a_lasting_fault_is_reported_with_its_cause_until_a_request_succeeds() {
 }
 
 #[tokio::test]
+async fn a_download_of_an_archived_object_is_reported_with_its_cause() {
+    let (s3, store) = mock();
+    s3.inject(Op::Get, "", Fault::Archived);
+    assert!(matches!(store.get("key").await, Err(Error::Unavailable { .. })));
+    assert!(store.stats().last_error.unwrap().contains("BlobArchived"));
+}
+
+#[tokio::test]
 async fn a_missing_bucket_is_not_a_missing_object() {
     let s3 = MockS3::start().unwrap();
     let store = Store::open(&StoreConfig { url: "s3://other/prefix".to_owned(), ..s3.config() }).unwrap();
