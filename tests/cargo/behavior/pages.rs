@@ -71,6 +71,17 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ("jackdaw chaos run --loopback", "", "the same"),
     ("jackdaw chaos run --operator --seed 0", "", "takes minutes: the soak tier runs these seeds"),
     ("kafka-", "", "would start Java each time: tests/scenarios types it"),
+    (
+        "jackdaw cluster restore --drill --from s3://",
+        "jackdaw cluster restore --drill --from file://$PWD/bucket --config drill.properties --data-dir /var/tmp/drill",
+        "names a bucket on S3",
+    ),
+    (
+        "jackdaw doctor --profile drill",
+        "jackdaw cluster health --wait 1m --profile drill && jackdaw doctor --profile drill && \
+         jackdaw topic describe orders --profile drill && ! jackdaw topic list -b 127.0.0.1:19092",
+        "is also the place to check that the drill serves its user, and no other",
+    ),
     ("jackdaw zookeeper-bridge", "", "needs ZooKeeper: tools/tests/zookeeper_bridge.rs runs it"),
     ("jackdaw user add alice", "echo alice-secret | jackdaw user add alice", "asks for the password"),
     ("jackdaw chaos check HISTORY", "jackdaw chaos check history.jsonl", "has a word to fill in"),
@@ -194,6 +205,18 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
         "Two seconds later",
         "until jackdaw topic describe events | grep -q '^tiered *0 B local'; do sleep 0.1; done; \
          until jackdaw log verify --remote file://$PWD/bucket >verified; do sleep 0.1; done",
+    ),
+    // A cluster with a topic and an ACL in its bucket, and the page's configuration for that bucket.
+    (
+        "docs/restore.md",
+        "## Rehearse a restore",
+        "authorizer=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer; mkdir bucket; \
+         begin production \"jackdaw serve --data-dir production --override remote.log.storage.url=file://$PWD/bucket \
+         --override remote.log.checkpoint.interval.ms=100 --override $authorizer --override super.users=User:ANONYMOUS\"; \
+         settle; jackdaw topic create orders; jackdaw acl add --allow-principal User:shop --operation read --topic orders; \
+         { sed -n '/^listeners=/,/^```/p' docs/restore.md | sed \"\\$d; s|s3://.*|file://$PWD/bucket|\"; echo $authorizer; } \
+         >drill.properties; until jackdaw cluster restore --from file://$PWD/bucket --override $authorizer --data-dir dry \
+         --dry-run --json 2>&1 | grep -q '\"acls\": 1'; do sleep 0.1; done; mount -t tmpfs tmpfs /var/tmp",
     ),
     ("docs/mirroring.md", "", "two_clusters; shop 19092; jackdaw topic create customers -b 127.0.0.1:19092"),
     ("docs/mirroring.md", "## Check a mirror", "copied 9092"),

@@ -155,16 +155,14 @@ fn a_drill_with_the_address_or_the_voters_of_production_is_rejected() {
 }
 
 #[test]
-fn the_super_users_of_the_manual_can_read_a_drill_that_has_acls() {
+fn a_super_user_can_read_a_drill_that_has_acls() {
     let (bucket, dir) = (Bucket::new(), TempDir::new().unwrap());
     let live = populate(with_acls(options(&bucket)));
     jackdaw(&live, &["acl", "add", "--allow-principal", "User:alice", "--operation", "read", "--topic", SAVED]);
     wait_restorable(&bucket, "the ACL", |it| is_complete(it) && it["acls"] == 1);
     plain_restore(&bucket, dir.path(), &["--drill", "--override", AUTHORIZER]).expect(0);
-    let page = std::fs::read_to_string(repository().join("docs/restore.md")).unwrap();
-    let users = page.lines().find_map(|line| line.strip_prefix("super.users=")).unwrap();
     let (key, value) = AUTHORIZER.split_once('=').unwrap();
-    let drill = options(&bucket).set(key, value).set("super.users", users).data_dir(dir.path()).start();
+    let drill = options(&bucket).set(key, value).set("super.users", "User:ANONYMOUS").data_dir(dir.path()).start();
     wait_served(&mut drill.client(), SAVED);
     assert_history(&mut drill.client(), SAVED, 0, 0..10);
 }
