@@ -110,6 +110,13 @@ pub struct Dialer {
     pub config: Arc<ClientConfig>,
 }
 
+impl Dialer {
+    /// Whether the client presents a certificate.
+    pub fn has_certificate(&self) -> bool {
+        self.config.client_auth_cert_resolver.has_certs()
+    }
+}
+
 impl Settings {
     /// Takes the `ssl.*` settings among `values`, without a listener's prefix, and reads the files that they name.
     pub fn new<'a>(

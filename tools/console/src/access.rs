@@ -10,6 +10,7 @@ use jackdaw_client::{read_connection_with, read_properties};
 use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::{Mechanism, Secret};
+use jackdaw_security::tls::Dialer;
 use jackdaw_terminal::registry::{default_urls, properties_for};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
@@ -25,7 +26,7 @@ const PASSWORD_MECHANISMS: [Mechanism; 3] = [Mechanism::ScramSha256, Mechanism::
 
 /// How the users of a console authenticate.
 pub(crate) enum Access {
-    /// They do not, which is allowed on a loopback address only.
+    /// They do not, which is allowed only on a loopback address, and only if the console has no credentials.
     Open(Entrance),
     /// With one shared token. All sessions use the console's credentials.
     Token(Secret, Entrance),
@@ -140,6 +141,22 @@ impl Access {
             Some(token) => Access::Token(token.as_str().into(), entrance),
             None => Access::Open(entrance),
         })
+    }
+
+    /// Requires a random token if the console would otherwise lend credentials to every user, and returns that token.
+    pub(crate) fn protect_credentials(&mut self, inputs: &mut AccessInputs) -> Result<Option<String>, String> {
+        // This also reads the registry's TLS stores for a child process.
+        let registry = inputs.registry(self)?;
+        let Access::Open(entrance) = self else { return Ok(None) };
+        let has_credentials = entrance.login.is_some()
+            || entrance.tls.as_ref().is_some_and(Dialer::has_certificate)
+            || registry.as_ref().is_some_and(Settings::has_credentials);
+        if has_credentials {
+            // The generator of `rand::random` is cryptographically secure.
+            inputs.token = Some(format!("{:032x}", rand::random::<u128>()));
+            *self = Access::new(inputs)?;
+        }
+        Ok(inputs.token.clone())
     }
 
     /// The settings that connections have before any sign-in.

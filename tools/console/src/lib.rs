@@ -13,6 +13,8 @@
 //!
 //! - Every request passes `gate.rs`: Host and Origin checks, the session, `--read-only`, a time limit, and the
 //!   response's security headers.
+//! - A console with credentials of its own requires a token (`access.rs`). A session with a user's password ends when the
+//!   cluster no longer has that credential (`viewer.rs`).
 //! - Connections, cached results and history belong to one set of credentials (`viewer.rs`). Nothing is read
 //!   while the console is unused.
 //! - When a TLS file changes, each viewer reconnects, and keeps its session and history (`transport.rs`).
@@ -66,8 +68,9 @@ use self::transport::Reloader;
 
 /// Serve a web console for a cluster
 ///
-/// The console works with Jackdaw and with Apache Kafka, and has the permissions of --command-config. On an address
-/// other than a loopback address, it requires a token or Kafka credentials.
+/// The console works with Jackdaw and with Apache Kafka, and has the permissions of --command-config. If it has
+/// credentials, users sign in with a token, which it generates and prints unless you pass one. On an address other than
+/// a loopback address, it always requires a token or Kafka credentials.
 #[derive(Args, Debug)]
 pub struct ConsoleArgs {
     /// Address to serve the console on; port 0 selects a free port
@@ -99,6 +102,8 @@ pub struct Console {
     address: SocketAddr,
     access: Access,
     inputs: AccessInputs,
+    /// The token, if the console has generated it.
+    new_token: Option<String>,
     hosts: Hosts,
     options: Options,
 }
@@ -110,10 +115,9 @@ impl Console {
         Console::bind_with(options, access, inputs)
     }
 
-    fn bind_with(options: &Options, access: Access, inputs: AccessInputs) -> Result<Console, CliError> {
+    fn bind_with(options: &Options, mut access: Access, mut inputs: AccessInputs) -> Result<Console, CliError> {
         let hosts = Hosts::new(&options.listen, &options.allow_host).map_err(CliError::Usage)?;
-        // This also reads the TLS stores for a child process.
-        inputs.registry(&access).map_err(CliError::Usage)?;
+        let new_token = access.protect_credentials(&mut inputs).map_err(CliError::Usage)?;
         let addresses = access.permitted_addresses(options).map_err(CliError::Usage)?;
         let bind = || {
             let listener = TcpListener::bind(&addresses[..])?;
@@ -122,7 +126,7 @@ impl Console {
         };
         let (address, listener) =
             bind().map_err(CliError::io(format!("the console cannot listen on {}", options.listen)))?;
-        Ok(Console { listener, address, access, inputs, hosts, options: options.clone() })
+        Ok(Console { listener, address, access, inputs, new_token, hosts, options: options.clone() })
     }
 
     /// Uses a registry that has started after this console was bound, unless the options name another.
@@ -139,8 +143,16 @@ impl Console {
         }
     }
 
+    /// Writes to standard error, because scripts parse standard output, and log lines have no secrets.
+    fn print_new_token(&self) {
+        if let Some(token) = &self.new_token {
+            output::complain(&format_args!("console token: {token}"));
+        }
+    }
+
     /// Serves the cluster at `bootstrap` in a child process, until the result is dropped or this process ends.
     pub fn spawn(self, bootstrap: Vec<String>, supervision: Supervision) -> Result<Supervisor, CliError> {
+        self.print_new_token();
         let Options { listen, allow_host, read_only, .. } = self.options;
         let (port, memory_bytes) = (self.address.port(), supervision.console_bytes());
         let setup = Setup { access: self.inputs, listen, allow_host, port, read_only, bootstrap, memory_bytes };
@@ -167,11 +179,13 @@ async fn execute(args: ConsoleArgs) -> Result<(), CliError> {
         flag_prefix: "--",
     };
     let mut stop = Stop::listen().map_err(CliError::io("cannot handle signals"))?;
-    let mut console = Console::bind(&options)?;
-    let ready = format!("ready: console for {} at {}", bootstrap_server.join(","), console.url());
-    if console.inputs.registry_urls.is_none() {
-        console.inputs.registry_urls = console.inputs.default_registry(&console.access);
+    let (access, mut inputs) = Access::read(&options).map_err(CliError::Usage)?;
+    if inputs.registry_urls.is_none() {
+        inputs.registry_urls = inputs.default_registry(&access);
     }
+    let console = Console::bind_with(&options, access, inputs)?;
+    console.print_new_token();
+    let ready = format!("ready: console for {} at {}", bootstrap_server.join(","), console.url());
     let reloader = Reloader::new(console.inputs).map_err(CliError::Usage)?;
     let gate = Gate::new(console.access, reloader, console.hosts, bootstrap_server, console.address.port(), read_only);
     output::line(&ready)?;

@@ -74,6 +74,11 @@ impl Settings {
         Vec::from_iter(self.endpoints.iter().map(shown)).join(",")
     }
 
+    /// Whether a request would have a password, a token or a client certificate.
+    pub fn has_credentials(&self) -> bool {
+        self.endpoints.iter().any(|it| it.login.is_some() || it.tls.as_ref().is_some_and(Dialer::has_certificate))
+    }
+
     /// The same registry with only these credentials.
     pub fn with_login(mut self, login: Option<&Login>) -> Settings {
         self.endpoints.iter_mut().for_each(|endpoint| endpoint.login = login.cloned());
