@@ -4,6 +4,7 @@
 //!   `api/sasl_authenticate.rs` and, for old clients, by `server/connection.rs`.
 //! - [`scram_users`]: credentials in the metadata; [`tokens`]: delegation tokens; `scram_credentials`: the lookup in
 //!   both.
+//! - `scram_sessions`: the connections of each SCRAM user; `node_credentials`: the credentials that cannot be removed.
 //! - [`keys`]: the public keys that verify OAUTHBEARER tokens; `tasks::key_refresh` reloads them.
 //! - `http`: the same credentials in the Schema Registry's requests.
 //! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded.
@@ -20,13 +21,17 @@
 //!
 //! - Missing metadata grants nothing. A controller without metadata serves only super users, and accepts a user of
 //!   `--add-scram` only with evidence that its password is current (`authentication/bootstrap.rs`).
+//! - Publishing the removal of a SCRAM credential closes the connections that used it. A user's delegation tokens are removed in
+//!   the same command as its last credential, and their connections are closed too. A password change closes nothing.
 
 mod bootstrap;
 pub(crate) mod confirm;
 mod http;
 pub mod keys;
 pub mod login;
+pub(crate) mod node_credentials;
 mod scram_credentials;
+mod scram_sessions;
 pub mod scram_users;
 pub mod tokens;
 
@@ -56,6 +61,7 @@ pub(crate) use bootstrap::MetadataState;
 use keys::KeySet;
 pub use login::{Authenticated, Barred, Login};
 use scram_credentials::Seen;
+use scram_sessions::ScramSessions;
 use tokens::Tokens;
 
 /// What the listeners of this node accept, and what proves it.
@@ -77,6 +83,7 @@ pub struct Authentication {
     secret: Vec<u8>,
     seen: Mutex<Seen>,
     tokens: Tokens,
+    pub(crate) scram_sessions: Arc<ScramSessions>,
     pub(crate) key_sets: Vec<Arc<KeySet>>,
     complaints: Mutex<HashMap<(IpAddr, &'static str), u64>>,
     /// Logins that succeeded, again on the same connection included.
@@ -145,6 +152,7 @@ impl Authentication {
             secret: jackdaw_security::sasl::scram::random_bytes(32),
             seen: Mutex::default(),
             tokens: Tokens::new(&config.sasl.delegation_tokens),
+            scram_sessions: Arc::default(),
             key_sets,
             complaints: Mutex::default(),
             logins: Counter::default(),
@@ -152,9 +160,9 @@ impl Authentication {
         }
     }
 
-    /// The login of a connection that comes to the listener of that name; none where it does not speak SASL.
-    pub fn login(&self, listener: &str) -> Option<Login> {
-        self.doors.get(listener).map(|door| Login::new(door.clone()))
+    /// The SASL state for the new connection with this id; none if the listener does not use SASL.
+    pub fn login(&self, listener: &str, connection: u64) -> Option<Login> {
+        self.doors.get(listener).map(|door| Login::new(door.clone(), connection))
     }
 
     /// Checks the library and the keytab of a listener with GSSAPI.

@@ -61,7 +61,7 @@ pub struct Broker {
     /// Transactions.
     pub transactions: Arc<Transactions>,
     /// Who is connected.
-    pub connections: Registry,
+    pub connections: Arc<Registry>,
     /// Who judges what clients may do; without one they may do everything.
     pub authorizer: Option<Authorizer>,
     /// Keys and certificates.

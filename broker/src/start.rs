@@ -316,7 +316,7 @@ impl Broker {
             retained_fetches: RetainedSets::default(),
             schemas: Arc::default(),
             share_leader: ShareLeader::default(),
-            connections: Registry::default(),
+            connections: Arc::new(Registry::default()),
             authorizer: Authorizer::of(&config.load()),
             tls,
             metrics: Metrics::default(),
@@ -341,7 +341,18 @@ impl Broker {
             config,
             flushers,
         });
+        broker.follow_credentials();
         Ok((broker, earlier))
+    }
+
+    /// Verifies SCRAM against the published metadata, and closes the connections of removed credentials.
+    fn follow_credentials(&self) {
+        let (sessions, connections) = (self.authentication.scram_sessions.clone(), self.connections.clone());
+        self.topics.on_publish(Arc::new(move |registry| {
+            for id in sessions.update(registry.image.version, &registry.image.access, &registry.removed_credentials) {
+                connections.close(id, "the SCRAM credential of its user was removed");
+            }
+        }));
     }
 
     /// Applies the ACLs, users and TLS settings that this node has stored, before the controller listeners are served.

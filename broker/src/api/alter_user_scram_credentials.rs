@@ -1,5 +1,7 @@
 //! AlterUserScramCredentials, 0 (KIP-554): gives users credentials for SCRAM, or takes them away. The client has salted the
 //! password: it is never sent.
+//!
+//! Unlike Kafka, this rejects the deletion of a credential that a node authenticates with, and deletes a removed user's tokens.
 
 use std::collections::BTreeMap;
 
@@ -29,9 +31,15 @@ impl Handler for AlterUserScramCredentialsRequest {
             (one.name.to_string(), one.mechanism, change)
         });
         let changes: Vec<_> = deletions.chain(upsertions).collect();
-        let changed = ctx
-            .broker
-            .blocking(|| ctx.broker.topics.change(|catalog| scram_users::alter(&catalog.image().access, changes)));
+        let (broker, config) = (ctx.broker, ctx.broker.config.load_full());
+        let changed = broker.blocking(|| {
+            broker.topics.change(|catalog| {
+                let image = catalog.image();
+                scram_users::alter(&image.access, changes, |user, mechanism| {
+                    broker.authentication.is_node_credential(&config, image, user, mechanism)
+                })
+            })
+        });
         Reply::Now(match changed {
             Ok(results) => {
                 tell(ctx, &self, &results);
@@ -84,6 +92,7 @@ fn failure(why: NotAltered) -> Failure {
         }
         NotAltered::UnknownMechanism => ResponseError::UnsupportedSaslMechanism,
         NotAltered::NotThere => ResponseError::ResourceNotFound,
+        NotAltered::UsedByNode => ResponseError::PolicyViolation,
     };
     Failure::with(error, why.to_string())
 }

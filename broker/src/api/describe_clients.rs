@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::describe_clients_response::{ClientConnection, Measure, MisuseFinding};
 use jackdaw_protocol::messages::{DescribeClientsRequest, DescribeClientsResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -48,8 +49,11 @@ fn describe(ctx: &Context<'_>, max_connections: usize) -> DescribeClientsRespons
         .collect();
     summaries.sort_unstable_by(|a, b| b.1.rate.requests.total_cmp(&a.1.rate.requests).then(a.0.cmp(&b.0)));
     let busiest = summaries.iter().take(max_connections);
-    let connections: Vec<_> =
-        busiest.map_while(|(id, summary, software)| limit.admit(|| connection(*id, summary, *software)).ok()).collect();
+    let with_old_password = broker.authentication.scram_sessions.with_old_password();
+    let describe = |(id, summary, software): &(u64, Summary, Option<&Software>)| {
+        connection(*id, summary, *software).with_field(fields::OLD_PASSWORD, with_old_password.contains(id))
+    };
+    let connections: Vec<_> = busiest.map_while(|it| limit.admit(|| describe(it)).ok()).collect();
     let omitted = i32::try_from(open.len() - connections.len()).unwrap_or(i32::MAX);
     response.with_connections(connections).with_omitted_connections(omitted).with_findings(findings)
 }

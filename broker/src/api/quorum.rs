@@ -7,7 +7,7 @@ use jackdaw_protocol::extensions::QUORUM_WHO;
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Served};
-use crate::authentication::confirm;
+use crate::authentication::{Login, confirm};
 use crate::authorizer::shown;
 use crate::broker::Broker;
 use crate::cluster::preflight::Who;
@@ -58,6 +58,8 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
     }
     match QuorumRequest::of(ctx.api_version, body) {
         QuorumRequest::Who => {
+            // Each voter sends this on the connection that it keeps to the active controller.
+            ctx.connection.login.iter().for_each(Login::mark_as_node);
             let who = who(ctx.broker);
             let len = who.len();
             out.frame_of_parts(correlation_id, false, [who], len);

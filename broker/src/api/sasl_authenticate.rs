@@ -4,7 +4,6 @@
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_protocol::messages::{ResponseError, SaslAuthenticateRequest, SaslAuthenticateResponse, StrBytes};
 
 use super::{Authenticated, Context, Handler, Reply};
@@ -20,9 +19,7 @@ impl Handler for SaslAuthenticateRequest {
             let message = "SaslAuthenticate request received after successful authentication";
             return Reply::Now(refused(ResponseError::IllegalSaslState, message));
         };
-        let image = ctx.broker.topics.image();
-        let known = (&*ctx.broker.authentication, &image.access, &connection.authenticated);
-        Reply::Now(answer(login, &self, ctx.api_version, known))
+        Reply::Now(answer(login, &self, ctx.api_version, &ctx.broker.authentication, &connection.authenticated))
     }
 }
 
@@ -31,9 +28,10 @@ pub(crate) fn answer(
     login: &Login,
     request: &SaslAuthenticateRequest,
     version: i16,
-    (authentication, access, who): (&Authentication, &Access, &OnceLock<Authenticated>),
+    authentication: &Authentication,
+    who: &OnceLock<Authenticated>,
 ) -> SaslAuthenticateResponse {
-    match login.take(&request.auth_bytes, authentication, access, who) {
+    match login.take(&request.auth_bytes, authentication, who) {
         Ok(Answer { token, session_ms }) => SaslAuthenticateResponse::default()
             .with_auth_bytes(Bytes::from(token))
             .with_session_lifetime_ms(if version >= SESSION_SINCE { session_ms } else { 0 }),

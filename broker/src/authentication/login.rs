@@ -6,7 +6,6 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use jackdaw_broker_core::config::sasl::TokenRules;
 use jackdaw_broker_core::limits;
-use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_kerberos::server as kerberos;
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::jwt::{self, Invalid};
@@ -19,6 +18,7 @@ use parking_lot::Mutex;
 
 use super::confirm::NO_METADATA;
 use super::scram_credentials::Claim;
+use super::scram_sessions::ScramSession;
 use super::{Authentication, Door, EnabledMechanism};
 use crate::authorizer::shown;
 
@@ -77,6 +77,8 @@ pub struct Answer {
 /// The login of one connection, on a listener that speaks SASL.
 pub struct Login {
     door: Arc<Door>,
+    /// The id of the connection.
+    connection: u64,
     /// Until when requests are taken, by the coarse clock: 0 before the login.
     open_until_ms: AtomicU64,
     /// The latest authentication used a delegation token.
@@ -94,6 +96,10 @@ struct Progress {
     /// The name that the client gave, escaped for the log.
     user: Option<String>,
     barred: Option<Barred>,
+    /// The session of the latest successful authentication, if that used SCRAM. It lasts during a re-authentication.
+    scram_session: Option<ScramSession>,
+    /// See [`Login::mark_as_node`].
+    is_of_node: bool,
 }
 
 #[derive(Default)]
@@ -110,7 +116,7 @@ enum State {
     /// The ticket is valid, and the security layer is being negotiated.
     Negotiating(kerberos::Exchange),
     /// The client has to prove what it claims.
-    Challenged(Challenged, Claim),
+    Challenged(Challenged, Claim, ScramSession),
     /// The client was told why its token is not taken, and has to take note.
     Told(Refusal),
     /// Another mechanism than before: the next token is refused.
@@ -124,8 +130,14 @@ enum Step {
 }
 
 impl Login {
-    pub(super) fn new(door: Arc<Door>) -> Login {
-        Login { door, open_until_ms: AtomicU64::new(0), by_token: AtomicBool::new(false), progress: Mutex::default() }
+    pub(super) fn new(door: Arc<Door>, connection: u64) -> Login {
+        Login {
+            door,
+            connection,
+            open_until_ms: AtomicU64::new(0),
+            by_token: AtomicBool::new(false),
+            progress: Mutex::default(),
+        }
     }
 
     /// The names of the enabled mechanisms.
@@ -151,6 +163,13 @@ impl Login {
     /// Whether the latest authentication used a delegation token.
     pub(crate) fn is_by_token(&self) -> bool {
         self.by_token.load(Ordering::Relaxed)
+    }
+
+    /// Records that the peer is a node, whose SCRAM credential cannot be removed while it is connected.
+    pub(crate) fn mark_as_node(&self) {
+        let mut progress = self.progress.lock();
+        progress.is_of_node = true;
+        progress.scram_session.iter().for_each(ScramSession::mark_as_node);
     }
 
     /// The mechanism in use, once the client has sent its first message.
@@ -249,10 +268,10 @@ impl Login {
         &self,
         token: &[u8],
         authentication: &Authentication,
-        access: &Access,
         who: &OnceLock<Authenticated>,
     ) -> Result<Answer, NotTaken> {
         let mut progress = self.progress.lock();
+        let mut scram_session = None;
         let step = match std::mem::take(&mut progress.state) {
             State::Idle => return Err(self.out_of_turn(&mut progress)),
             State::OtherMechanism(why) => Err(Refusal::told(why)),
@@ -261,7 +280,7 @@ impl Login {
                 let mechanism = self.door.ways[way].accepted.mechanism;
                 progress.before.get_or_insert((mechanism.name(), 0));
                 progress.user = claimed_user(mechanism, token);
-                self.door.ways[way].first(token, authentication, access)
+                self.door.ways[way].first(token, authentication, self.connection)
             }
             State::AwaitsTicket => Err(Refusal::silent("the Kerberos ticket was not verified")),
             State::Verified(result) => {
@@ -269,7 +288,10 @@ impl Login {
                 kerberos_step(result)
             }
             State::Negotiating(exchange) => kerberos_step(exchange.step(token)),
-            State::Challenged(challenged, claim) => challenged.finish(token).map(|answer| Step::Done(claim, answer)),
+            State::Challenged(challenged, claim, session) => {
+                scram_session = Some(session);
+                challenged.finish(token).map(|answer| Step::Done(claim, answer))
+            }
         };
         match step {
             Ok(Step::Goes(state, token)) => {
@@ -277,7 +299,11 @@ impl Login {
                 Ok(Answer { token, session_ms: 0 })
             }
             Ok(Step::Done(claim, token)) => match admit(&claim, who) {
-                Ok(()) => Ok(Answer { token, session_ms: self.open(&mut progress, &claim, authentication) }),
+                Ok(()) => {
+                    scram_session.iter().filter(|_| progress.is_of_node).for_each(ScramSession::mark_as_node);
+                    progress.scram_session = scram_session;
+                    Ok(Answer { token, session_ms: self.open(&mut progress, &claim, authentication) })
+                }
                 Err(refusal) => Err(self.refuse(&mut progress, refusal, authentication)),
             },
             Err(refusal) => Err(self.refuse(&mut progress, refusal, authentication)),
@@ -372,9 +398,9 @@ fn admit(claim: &Claim, who: &OnceLock<Authenticated>) -> Result<(), Refusal> {
 
 impl EnabledMechanism {
     /// Takes the first token of a login.
-    fn first(&self, token: &[u8], authentication: &Authentication, access: &Access) -> Result<Step, Refusal> {
+    fn first(&self, token: &[u8], authentication: &Authentication, connection: u64) -> Result<Step, Refusal> {
         match (self.accepted.mechanism.hash(), &self.accepted.tokens) {
-            (Some(hash), _) => self.challenge(hash, token, authentication, access),
+            (Some(hash), _) => self.challenge(hash, token, authentication, connection),
             (None, Some(rules)) => self.bearer(rules, token, authentication.clock.now_ms()),
             (None, None) => {
                 let principal = Principal::user(self.passwords.check(token)?);
@@ -388,12 +414,14 @@ impl EnabledMechanism {
         hash: Hash,
         token: &[u8],
         authentication: &Authentication,
-        access: &Access,
+        connection: u64,
     ) -> Result<Step, Refusal> {
         let hello = Hello::parse(token)?;
-        let (credential, claim) = authentication.credential(access, self.accepted.mechanism, hash, &hello);
+        let mechanism = self.accepted.mechanism;
+        let (session, access) = authentication.scram_sessions.begin(connection, mechanism, &hello.name, hello.is_token);
+        let (credential, claim) = authentication.credential(&access, mechanism, hash, &hello);
         let (challenged, challenge) = hello.challenge(hash, credential, &fresh_nonce());
-        Ok(Step::Goes(State::Challenged(challenged, claim), challenge))
+        Ok(Step::Goes(State::Challenged(challenged, claim, session), challenge))
     }
 
     pub(super) fn check_token(&self, rules: &TokenRules, text: &str, now_ms: i64) -> Result<jwt::Token, Invalid> {

@@ -4,9 +4,12 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use jackdaw_broker_core::metadata::access::{Access, AccessChange, ScramCredential};
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_security::Principal;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::scram::users::{MAX_NAME_BYTES, ScramUser, is_name_too_long};
 use jackdaw_security::sasl::scram::{Credential, MAX_ITERATIONS, MIN_ITERATIONS, random_bytes};
+
+use super::tokens;
 
 /// No user has this name. Its credentials are what those of users who do not exist are made from, the same on all brokers.
 pub const NOBODY: &str = "";
@@ -37,6 +40,11 @@ pub enum NotAltered {
     TooMany,
     #[error("Attempt to delete a user credential that does not exist")]
     NotThere,
+    #[error(
+        "A node of the cluster authenticates with this credential: first restart each such node with another user in its \
+         sasl.jaas.config, or unregister it"
+    )]
+    UsedByNode,
 }
 
 /// Kafka's numbers of the mechanisms.
@@ -65,28 +73,38 @@ fn record(user: &str, mechanism: Mechanism, credential: Option<ScramCredential>)
 }
 
 /// The result of each user's change, the deletions first, and the records of those that are made. Each is for a user and
-/// the number of a mechanism.
+/// the number of a mechanism. A user that loses its last credential also loses the delegation tokens that it owns.
 pub fn alter(
     access: &Access,
     changes: Vec<(String, i8, ScramChange)>,
+    is_node_credential: impl Fn(&str, Mechanism) -> bool,
 ) -> (Vec<Record>, BTreeMap<String, Result<(), NotAltered>>) {
     let mut times: HashMap<&str, usize> = HashMap::new();
     changes.iter().for_each(|(user, ..)| *times.entry(user).or_default() += 1);
     let twice: HashSet<String> =
         times.iter().filter(|(_, times)| **times > 1).map(|(user, _)| (*user).to_owned()).collect();
     let (mut records, mut results) = (Vec::new(), BTreeMap::new());
-    let mut new = BTreeMap::new();
+    let (mut new, mut removed_users) = (BTreeMap::new(), HashSet::new());
     for (user, code, change) in changes {
         let made = if twice.contains(&user) { Err(NotAltered::Twice) } else { grant(access, &user, code, change) };
+        let made = match made {
+            Ok((mechanism, None)) if is_node_credential(&user, mechanism) => Err(NotAltered::UsedByNode),
+            other => other,
+        };
         if let Ok((mechanism, credential)) = &made {
             if let Some(credential) = credential {
                 new.entry(*mechanism).or_insert_with(|| credential.clone());
+            } else if access.scram.get(&user).is_some_and(|credentials| credentials.len() == 1) {
+                removed_users.insert(Principal::user(user.clone()));
             }
             records.push(record(&user, *mechanism, credential.clone()));
         }
         results.insert(user, made.map(drop));
     }
     records.extend(new.into_iter().filter_map(|(mechanism, like)| nobody(access, mechanism, &like)));
+    if !removed_users.is_empty() {
+        records.extend(tokens::removals(access, |token| removed_users.contains(&token.owner)));
+    }
     (records, results)
 }
 

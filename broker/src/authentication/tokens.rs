@@ -83,7 +83,12 @@ fn lasting(id: &str, token: &DelegationToken, until_ms: i64) -> (i64, Record) {
 
 /// The records that end all tokens whose time is over.
 pub fn sweep(access: &Access, now_ms: i64) -> Vec<Record> {
-    access.tokens.iter().filter(|(_, token)| is_expired(token, now_ms)).map(|(id, _)| record(id, None)).collect()
+    removals(access, |token| is_expired(token, now_ms))
+}
+
+/// The records that remove the selected tokens.
+pub(super) fn removals(access: &Access, is_selected: impl Fn(&DelegationToken) -> bool) -> Vec<Record> {
+    access.tokens.iter().filter(|(_, token)| is_selected(token)).map(|(id, _)| record(id, None)).collect()
 }
 
 impl Tokens {

@@ -27,6 +27,7 @@ use jackdaw_protocol::messages::{
 
 use super::call::{ChannelError, call_controller};
 use super::{handover, health, write_times};
+use crate::authentication::node_credentials;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::errors::reason;
@@ -192,7 +193,7 @@ fn extras(broker: &Broker) -> Extras {
         write_caching: file.topic_defaults.write_caching,
         min_insync_replicas: Some(file.topic_defaults.min_insync_replicas),
         reads: record_versions::READS,
-        settings: config.tied_to_dynamic(),
+        settings: config.tied_to_dynamic().into_iter().chain(node_credentials::registered(&config)).collect(),
         known_dirs: broker.topics.dirs_to_remember(),
     }
 }

@@ -437,9 +437,8 @@ impl Connection {
         if login.awaits_ticket() {
             return Err(Closing::Ticket(token.clone()));
         }
-        let image = self.broker.topics.image();
         // A rejected client gets no response, because raw tokens cannot carry an error.
-        if let Ok(answer) = login.take(token, &self.broker.authentication, &image.access, &self.info.authenticated) {
+        if let Ok(answer) = login.take(token, &self.broker.authentication, &self.info.authenticated) {
             // In GSSAPI the client sends the last token, which gets no response.
             let is_over = login.has_been_open() && login.mechanism() == Some(GSSAPI);
             if !is_over {

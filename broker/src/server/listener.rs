@@ -120,7 +120,7 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     }
     let serving = broker.serving(listener);
     let (local, listener, authenticated) = (plain(local), listener.clone(), OnceLock::new());
-    let (login, worked) = (broker.authentication.login(&listener), Worked::default());
+    let (login, worked) = (broker.authentication.login(&listener, id), Worked::default());
     let info = Arc::new(ConnectionInfo { id, peer, local, listener, serving, authenticated, login, worked });
     spawn::task(async move {
         let broker = &registration.broker;

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use jackdaw_broker_core::limits;
-use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_protocol::frame::{self, Frame, Next, Splitter};
 use jackdaw_protocol::messages::{self, Request, SaslAuthenticateRequest, SaslHandshakeRequest};
 use jackdaw_security::Principal;
@@ -69,7 +68,8 @@ pub(crate) async fn serve_early(bound: &Bound, early: Arc<Early>) {
 
 async fn answer_one((mut stream, principal): Admitted, peer: SocketAddr, listener: &str, early: &Early) {
     let (authentication, mut input, who) = (&*early.authentication, BytesMut::new(), OnceLock::new());
-    let login = authentication.login(listener);
+    // These connections are not registered, so they have the id 0.
+    let login = authentication.login(listener, 0);
     let splitter = Splitter::new(early.longest_login.max(limits::LOGIN_BYTES));
     while let Some(request) = next_request(&mut stream, &mut input, splitter).await {
         if let Some(login) = login.as_ref().filter(|login| !login.has_been_open()) {
@@ -151,7 +151,7 @@ fn take_login(
         }
         SaslAuthenticateRequest::KEY => {
             let request = api::decode::<SaslAuthenticateRequest>(version, request.body).ok()?;
-            let answer = sasl_authenticate::answer(login, &request, version, (authentication, &Access::default(), who));
+            let answer = sasl_authenticate::answer(login, &request, version, authentication, who);
             <SaslAuthenticateRequest as Handler>::encode(answer, id, version, &mut out).ok()?;
         }
         _ => return None,

@@ -41,6 +41,7 @@ impl Hosting {
         let (image, touched) =
             self.quorum.look(|machine| (Arc::new(machine.catalog().image().clone()), self.quorum.news().take()));
         let before = std::mem::replace(&mut update.registry.image, image.clone());
+        update.registry.removed_credentials = Arc::new(touched.removed_credentials);
         let new_defaults = self.follow_configs(&before, &image);
         self.view.learn(&image);
         if at_startup {

@@ -8,6 +8,7 @@ use imbl::{GenericHashMap, OrdSet};
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::config::schemas::SchemaPolicy;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
+use jackdaw_broker_core::metadata::machine::RemovedCredentials;
 use jackdaw_security::acl::Index;
 use jackdaw_storage::Log;
 use uuid::Uuid;
@@ -122,6 +123,8 @@ pub struct Registry {
     withholding: OrdSet<Uuid>,
     /// What fetch sets must resolve again: changed partitions, and all after a change of a broker, an ACL or a broker setting.
     pub(crate) invalidations: Invalidations,
+    /// The SCRAM credentials that were removed between the previous image and this one.
+    pub(crate) removed_credentials: Arc<RemovedCredentials>,
     /// Whether this node has ever hosted a topic that validates its records.
     pub(crate) needs_schemas: bool,
     /// Keeps the totals from decreasing when a topic is deleted.

@@ -7,6 +7,7 @@ use crate::PartitionId;
 pub use crate::codec::packed::{Json, Packed};
 use crate::log_facts::LogFacts;
 use crate::messages::alter_partition_request::PartitionData as AlteredPartition;
+use crate::messages::describe_clients_response::ClientConnection;
 use crate::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult};
 use crate::messages::fetch_response::PartitionData as FetchedPartition;
 use crate::messages::list_offsets_request::ListOffsetsPartition;
@@ -130,6 +131,9 @@ tagged_fields! {
     }
     DescribeLogDirsPartition in DescribeLogDirs Response.results.topics.partitions {
         LOG_FACTS: LogFacts = 10_000, "The offsets, segments and compaction statistics of the log.";
+    }
+    ClientConnection in DescribeClients Response.connections {
+        OLD_PASSWORD: bool = FIRST, "Whether the SCRAM password has changed since the connection authenticated.";
     }
     DescribeNodeRequest in DescribeNode Request {
         WANTS_SCHEMA_AUDIT: () = 11, "Requests `SCHEMA_AUDIT`.";

@@ -88,7 +88,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
             CORRUPT_PARTITIONS, DELETED_TOPIC_BYTES, DISCARDED_ACKS, CLOCK => 4711;
         DRILL, IGNORED_CONDITIONS => 1;
         REPLICA, WANTS_REPLICA_COUNT, MIN_ISR, TRANSACTION_VERSION => 2;
-        CORDONED, LOAD_IS_STORED => true;
+        CORDONED, LOAD_IS_STORED, OLD_PASSWORD => true;
         REJECTION, CONTROLLER, ABSENT_DIRS => "höst:9093".to_owned();
         MISSED => vec![2, 3];
         WANTS_RECORD_TIMES, RECORD_TIMES => vec![5, -1, i64::MAX];

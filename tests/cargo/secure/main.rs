@@ -17,3 +17,4 @@ mod support;
 mod tls;
 mod undelete;
 mod user;
+mod user_removal;

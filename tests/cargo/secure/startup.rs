@@ -14,9 +14,9 @@ use crate::tls;
 
 const STANDARD: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// API 31000, version 1, which asks a node for its id, its cluster and the voters.
-const WHO: &[u8] = b"\x79\x18\0\x01\0\0\0\x01\xff\xff";
+pub(crate) const WHO: &[u8] = b"\x79\x18\0\x01\0\0\0\x01\xff\xff";
 
-fn scram(user: &str, password: &str) -> String {
+pub(crate) fn scram(user: &str, password: &str) -> String {
     format!(
         "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{user}\" password=\"{password}\";"
     )

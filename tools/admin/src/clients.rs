@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::{Client, ClientError, host_in_address};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::DescribeClientsRequest;
 use jackdaw_protocol::messages::describe_clients_response::{ClientConnection, MisuseFinding};
 use serde::Serialize;
@@ -37,6 +38,8 @@ pub struct Connected {
     pub software_version: Option<String>,
     /// Whether the peer is another node of the cluster.
     pub is_node: bool,
+    /// Whether the SCRAM password has changed since the connection authenticated. Brokers before 0.5.0 do not report it.
+    pub old_password: Option<bool>,
     pub age_ms: u64,
     pub requests: u64,
     pub bytes_in: u64,
@@ -59,6 +62,7 @@ impl Connected {
             software_name: it.software_name.as_ref().map(ToString::to_string),
             software_version: it.software_version.as_ref().map(ToString::to_string),
             is_node: it.is_node,
+            old_password: it.field(fields::OLD_PASSWORD),
             age_ms: count(it.age_ms),
             requests: count(it.requests),
             bytes_in: count(it.bytes_in),

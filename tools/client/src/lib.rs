@@ -18,6 +18,7 @@ pub mod filter;
 pub mod human;
 mod offsets;
 pub mod partitioner;
+mod password_check;
 pub mod pattern;
 mod properties;
 pub mod registry;
@@ -35,6 +36,8 @@ use jackdaw_protocol::messages::{
     FindCoordinatorRequest, GroupId, MetadataRequest, MetadataResponse, Request, ResponseError, StrBytes, TopicName,
     metadata_request, metadata_response,
 };
+use jackdaw_security::client::Login;
+use jackdaw_security::sasl::client::Credentials;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -49,6 +52,7 @@ pub use error::{ClientError, code_name, describe_codes_with, is_retriable};
 pub use jackdaw_security::client::Entrance;
 pub(crate) use offsets::committed;
 pub use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed_by_group};
+pub use password_check::PasswordCheck;
 pub use properties::{entrance_of, read_connection, read_connection_with, read_entrance, read_properties};
 pub use security::enter;
 pub use share_offsets::ShareOffsets;
@@ -149,6 +153,14 @@ impl Client {
             }
             tokio::time::sleep(RETRY_BACKOFF).await;
         }
+    }
+
+    /// Whether the client authenticates with this user's password, and with the SASL mechanism of this name.
+    pub fn authenticates_as(&self, user: &str, mechanism: &str) -> bool {
+        let Some(Login::With(Credentials::Password { name, mechanism: own, .. })) = &self.entrance.login else {
+            return false;
+        };
+        name == user && own.name() == mechanism
     }
 
     /// The same client, for which any broker is one of its bootstrap servers from now on, whomever they tell of.

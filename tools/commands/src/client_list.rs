@@ -29,6 +29,8 @@ enum ClientCommand {
     /// List the connections by principal, client id, address and software
     ///
     /// Rates are averages over the last seconds. In patterns, * matches any text and ? matches one character.
+    ///
+    /// The column OLD-PASSWORD appears if connections have authenticated with a SCRAM password that has changed since.
     List(ListArgs),
 }
 
@@ -84,6 +86,8 @@ struct Row {
     software: Option<String>,
     brokers: BTreeSet<i32>,
     connections: usize,
+    /// How many of them have authenticated with a password that has changed since; `None` if a broker does not report it.
+    old_password_connections: Option<usize>,
     /// The age of the oldest connection.
     age_ms: u64,
     requests_per_second: f64,
@@ -144,10 +148,13 @@ fn rows(connections: &[Connected], args: &ListArgs) -> Vec<Row> {
             software_name: it.software_name.clone(),
             software_version: it.software_version.clone(),
             software: it.software(),
+            old_password_connections: Some(0),
             ..Row::default()
         });
         row.brokers.insert(it.broker);
         row.connections += 1;
+        row.old_password_connections =
+            row.old_password_connections.zip(it.old_password).map(|(sum, is_old)| sum + usize::from(is_old));
         row.age_ms = row.age_ms.max(it.age_ms);
         row.requests_per_second += it.requests_per_second;
         row.bytes_in_per_second += it.bytes_in_per_second;
@@ -172,8 +179,9 @@ fn sort(rows: &mut [Row], column: Column) {
 fn print(rows: &[Row]) -> Result<(), CliError> {
     // Cells have no spaces, so that scripts can split the rows.
     let bytes = |rate: f64| HumanBytes(rate as u64).to_string().replace(' ', "");
+    let has_old_passwords = rows.iter().any(|row| row.old_password_connections > Some(0));
     let cells = |row: &Row| {
-        vec![
+        let mut cells = vec![
             row.principal.clone(),
             row.client_id.clone(),
             row.address.clone(),
@@ -184,9 +192,13 @@ fn print(rows: &[Row]) -> Result<(), CliError> {
             format!("{:.1}", row.requests_per_second),
             bytes(row.bytes_in_per_second),
             bytes(row.bytes_out_per_second),
-        ]
+        ];
+        if has_old_passwords {
+            cells.push(row.old_password_connections.map(|count| count.to_string()).unwrap_or_default());
+        }
+        cells
     };
-    let headings = [
+    let mut headings = vec![
         "PRINCIPAL",
         "CLIENT-ID",
         "ADDRESS",
@@ -198,5 +210,6 @@ fn print(rows: &[Row]) -> Result<(), CliError> {
         "IN/S",
         "OUT/S",
     ];
+    headings.extend(has_old_passwords.then_some("OLD-PASSWORD"));
     output::table(&headings, &rows.iter().map(cells).collect::<Vec<_>>())
 }

@@ -56,6 +56,9 @@ enum UserCommand {
         password_file: Option<PathBuf>,
     },
     /// Remove a user
+    ///
+    /// Jackdaw brokers close the user's connections, and delete its delegation tokens with its last credential. They
+    /// reject the removal of a credential that a node authenticates with.
     Remove {
         name: String,
         /// Remove only the credential for this SASL mechanism
@@ -159,6 +162,7 @@ async fn execute(args: UserArgs) -> Result<(), CliError> {
                 return Err(CliError::Failed("nothing was removed".to_owned()));
             }
             let request = |mechanism| deletion_request(&name, mechanism);
+            let mechanisms = removal_order(&client, &name, mechanisms);
             alter(&client, &name, &mechanisms, request, "removed", args.output).await
         }
     }
@@ -220,6 +224,12 @@ pub async fn credentials(client: &Client, name: Option<&str>) -> Result<Vec<List
     }
     listed.sort_by(|one, other| (&one.user, &one.mechanism).cmp(&(&other.user, &other.mechanism)));
     Ok(listed)
+}
+
+/// Puts the client's own credential last, because its removal closes the client's connections.
+pub fn removal_order(client: &Client, name: &str, mut mechanisms: Vec<Mechanism>) -> Vec<Mechanism> {
+    mechanisms.sort_by_key(|mechanism| client.authenticates_as(name, mechanism.name()));
+    mechanisms
 }
 
 /// The request that deletes one credential.

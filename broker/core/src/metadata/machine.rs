@@ -12,6 +12,7 @@ use parking_lot::{Condvar, Mutex};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::access::{AccessChange, ScramUsers};
 use super::catalog::Catalog;
 use super::record::Record;
 use super::{AnyRecord, codec, snapshot};
@@ -125,11 +126,28 @@ impl Machine for MetadataMachine {
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), String> {
         let image = snapshot::decode(snapshot).map_err(|error| error.to_string())?;
         let version = image.version;
+        let removed_credentials = replaced_credentials(&self.catalog.image().access.scram, &image.access.scram);
         self.catalog = Arc::new(Catalog::restored(image));
         self.stuck = None;
-        self.news.tell(version, Touched { everything: true, ..Touched::default() });
+        self.news.tell(version, Touched { everything: true, removed_credentials, ..Touched::default() });
         Ok(())
     }
+}
+
+/// SCRAM credentials, by user and mechanism.
+pub type RemovedCredentials = HashSet<(String, String)>;
+
+/// The credentials that a snapshot lacks or has changed. It does not show whether a changed one was removed in between.
+fn replaced_credentials(before: &ScramUsers, after: &ScramUsers) -> RemovedCredentials {
+    let mut replaced = RemovedCredentials::new();
+    for (user, old, new) in after.changes_since(before) {
+        for (mechanism, credential) in old.into_iter().flatten() {
+            if new.and_then(|new| new.get(mechanism)) != Some(credential) {
+                replaced.insert((user.clone(), mechanism.clone()));
+            }
+        }
+    }
+    replaced
 }
 
 /// What may be different.
@@ -138,6 +156,8 @@ pub struct Touched {
     pub topics: HashSet<Uuid>,
     /// Any topic.
     pub everything: bool,
+    /// Also those that exist again, which a comparison of images would miss.
+    pub removed_credentials: RemovedCredentials,
 }
 
 impl Touched {
@@ -172,6 +192,9 @@ impl Touched {
             | Record::BrokerUnfenced { .. }
             | Record::BrokerInControlledShutdown { .. }
             | Record::BrokerUnregistered { .. } => self.everything = true,
+            Record::AccessChanged { change: AccessChange::ScramCredential { user, mechanism, credential: None } } => {
+                self.removed_credentials.insert((user.clone(), mechanism.clone()));
+            }
             _ => {}
         }
     }
@@ -197,6 +220,7 @@ impl News {
         state.version = version;
         state.touched.everything |= touched.everything;
         state.touched.topics.extend(touched.topics);
+        state.touched.removed_credentials.extend(touched.removed_credentials);
         drop(state);
         self.changed.notify_all();
     }

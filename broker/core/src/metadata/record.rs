@@ -125,6 +125,7 @@ pub struct Registration {
     #[serde(default, skip_serializing_if = "is_first")]
     pub reads: u16,
     /// What its file says of settings that must go with some made at run time; nothing from an earlier release.
+    /// It also names the broker's SCRAM users.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
 }

@@ -1,9 +1,11 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::metadata::access::{Access, AccessChange, DelegationToken};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::sasl::client::{Credentials, Next};
 use jackdaw_security::sasl::scram::users;
@@ -15,6 +17,7 @@ use super::*;
 struct Scene {
     authentication: Authentication,
     access: Access,
+    version: u64,
 }
 
 impl Scene {
@@ -34,16 +37,27 @@ impl Scene {
         let config = Config::load(&sources).unwrap().config;
         let authentication = Authentication::new(&config, Arc::new(Clock::new()));
         let users = [users::parse("SCRAM-SHA-256=[name=carol,password=geheim]").unwrap()];
-        let mut access = Access::default();
-        for record in scram_users::first(&access.clone(), &users) {
+        let mut scene = Scene { authentication, access: Access::default(), version: 0 };
+        scene.publish(scram_users::first(&Access::default(), &users));
+        scene
+    }
+
+    /// Applies and publishes records, and returns the connections to close.
+    fn publish(&mut self, records: Vec<Record>) -> Vec<u64> {
+        let mut removed = HashSet::new();
+        for record in records {
             let Record::AccessChanged { change } = record else { panic!() };
-            access.apply(&change);
+            self.access.apply(&change);
+            if let AccessChange::ScramCredential { user, mechanism, credential: None } = change {
+                removed.insert((user, mechanism));
+            }
         }
-        Scene { authentication, access }
+        self.version += 1;
+        self.authentication.scram_sessions.update(self.version, &self.access, &removed)
     }
 
     fn login(&self) -> Login {
-        self.authentication.login("SASL_PLAINTEXT").unwrap()
+        self.authentication.login("SASL_PLAINTEXT", 1).unwrap()
     }
 
     /// The salt and the iterations that somebody by SCRAM-SHA-256 is told.
@@ -51,18 +65,15 @@ impl Scene {
         let login = self.login();
         login.begin("SCRAM-SHA-256", false, 0).unwrap();
         let first = format!("n,,n={name},r=x");
-        let answer = login.take(first.as_bytes(), &self.authentication, &self.access, &OnceLock::new()).unwrap();
+        let answer = login.take(first.as_bytes(), &self.authentication, &OnceLock::new()).unwrap();
         let text = String::from_utf8(answer.token).unwrap();
         let (salt, iterations) = text.split_once(",s=").unwrap().1.split_once(",i=").unwrap();
         (salt.to_owned(), iterations.to_owned())
     }
 
     /// Changes the credential of a user by SCRAM-SHA-256.
-    fn alter(&mut self, name: &str, change: ScramChange) {
-        for record in scram_users::alter(&self.access, vec![(name.to_owned(), 1, change)]).0 {
-            let Record::AccessChanged { change } = record else { panic!() };
-            self.access.apply(&change);
-        }
+    fn alter(&mut self, name: &str, change: ScramChange) -> Vec<u64> {
+        self.publish(scram_users::alter(&self.access, vec![(name.to_owned(), 1, change)], |_, _| false).0)
     }
 
     /// Logs in as a client would.
@@ -71,7 +82,7 @@ impl Scene {
         login.begin(credentials.mechanism().name(), false, now_ms).unwrap();
         let (mut exchange, mut token) = credentials.begin();
         loop {
-            let answer = login.take(&token, &self.authentication, &self.access, who)?;
+            let answer = login.take(&token, &self.authentication, who)?;
             match exchange.take(&answer.token) {
                 Ok(Next::Send(next)) => token = next,
                 Ok(Next::Done) => return Ok(answer.session_ms),
@@ -157,7 +168,7 @@ fn a_session_ends_and_another_login_must_be_by_the_same_user_and_mechanism() {
     assert!(login.is_open(0) && !login.is_open(scene.authentication.monotonic_ms() + 5000));
     let now_ms = scene.authentication.monotonic_ms();
     assert_eq!(login.begin("PLAIN", false, now_ms), Ok(()), "the first re-authentication may come at once");
-    login.take(b"\0alice\0geheim", &scene.authentication, &scene.access, &who).unwrap();
+    login.take(b"\0alice\0geheim", &scene.authentication, &who).unwrap();
     assert_eq!(login.begin("PLAIN", false, now_ms), Err(NotBegun::State), "too soon");
     assert!(login.barred().is_none());
     assert_eq!(scene.enter(&login, &who, &alice), Ok(5000));
@@ -174,7 +185,7 @@ fn a_session_ends_and_another_login_must_be_by_the_same_user_and_mechanism() {
 #[test]
 fn steps_out_of_turn_bar_a_connection() {
     let scene = Scene::new(&[]);
-    let take = |login: &Login, token: &[u8]| login.take(token, &scene.authentication, &scene.access, &OnceLock::new());
+    let take = |login: &Login, token: &[u8]| login.take(token, &scene.authentication, &OnceLock::new());
     let login = scene.login();
     assert!(matches!(take(&login, b"\0alice\0geheim"), Err(NotTaken::State(_))));
     assert!(login.barred().is_some());
@@ -202,8 +213,7 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
     let owner = Principal::user("alice");
     let tokens = scene.authentication.tokens();
     let (told, record) = tokens.create((owner.clone(), owner.clone()), Vec::new(), 0, now_ms).unwrap();
-    let Record::AccessChanged { change } = record else { panic!() };
-    scene.access.apply(&change);
+    scene.publish(vec![record]);
     let password = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, &told.hmac);
     let credentials = |id: &str, mechanism| Credentials::Password {
         mechanism,
@@ -218,11 +228,9 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
         assert_eq!(who.get(), Some(&Authenticated { principal: owner.clone(), by_token: true }));
     }
     assert!(scene.enter(&scene.login(), &OnceLock::new(), &credentials("other", Mechanism::ScramSha256)).is_err());
-    let expired = jackdaw_broker_core::metadata::access::DelegationToken { expiry_ms: now_ms - 1, ..told.token };
-    scene.access.apply(&jackdaw_broker_core::metadata::access::AccessChange::DelegationToken {
-        id: told.id.clone(),
-        token: Some(expired),
-    });
+    let expired = DelegationToken { expiry_ms: now_ms - 1, ..told.token };
+    let change = AccessChange::DelegationToken { id: told.id.clone(), token: Some(expired) };
+    scene.publish(vec![Record::AccessChanged { change }]);
     let late = scene.enter(&scene.login(), &OnceLock::new(), &credentials(&told.id, Mechanism::ScramSha256));
     assert!(late.is_err());
 }
@@ -261,7 +269,7 @@ fn controller_without_metadata() -> Scene {
     config.sasl.to_controllers = Some(jackdaw_broker_core::config::sasl::NodeLogin::With(own));
     let authentication = Authentication::new(&config, Arc::new(Clock::new()));
     authentication.set_metadata_state(MetadataState::Missing);
-    Scene { authentication, access: Access::default() }
+    Scene { authentication, access: Access::default(), version: 0 }
 }
 
 #[test]
@@ -275,4 +283,19 @@ fn without_metadata_only_current_passwords_are_accepted_and_only_briefly() {
     assert!((1..=10_000).contains(&enter("admin", "old").unwrap()));
     scene.authentication.set_metadata_state(MetadataState::Current);
     assert_eq!(enter("admin", "old"), Ok(0), "a cluster without users has those of --add-scram");
+}
+
+#[test]
+fn a_removal_finds_an_unfinished_authentication_and_one_that_is_being_replaced() {
+    let mut scene = Scene::new(&[]);
+    let [unfinished, replacing, closed] = [1, 2, 3].map(|id| scene.authentication.login("SASL_PLAINTEXT", id).unwrap());
+    for login in [&replacing, &closed] {
+        scene.enter(login, &OnceLock::new(), &user(Mechanism::ScramSha256, "carol", "geheim")).unwrap();
+    }
+    drop(closed);
+    for (login, first) in [(&unfinished, "n,,n=carol,r=x"), (&replacing, "n,,n=other,r=x")] {
+        login.begin("SCRAM-SHA-256", false, 0).unwrap();
+        login.take(first.as_bytes(), &scene.authentication, &OnceLock::new()).unwrap();
+    }
+    assert_eq!(scene.alter("carol", ScramChange::Delete), [2, 1]);
 }

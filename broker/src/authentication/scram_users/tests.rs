@@ -17,7 +17,7 @@ fn apply(access: &mut Access, records: &[Record]) {
 
 #[test]
 fn a_name_is_accepted_only_if_it_can_authenticate() {
-    let result = |name: &str| alter(&Access::default(), vec![upsert(name, 1, 4096)]).1[name];
+    let result = |name: &str| alter(&Access::default(), vec![upsert(name, 1, 4096)], |_, _| false).1[name];
     let longest = "x".repeat(MAX_NAME_BYTES);
     assert_eq!(result(&longest), Ok(()));
     let first_message = format!("n,,n={longest},r={}", "0".repeat(56));
@@ -40,7 +40,7 @@ fn each_wish_gets_kafkas_answer_and_only_the_good_ones_become_records() {
         upsert("few", 2, 4095),
         upsert("many", 2, 16385),
     ];
-    let (records, results) = alter(&access, changes);
+    let (records, results) = alter(&access, changes, |_, _| false);
     let expected = [
         ("", Err(NotAltered::NoName)),
         ("alice", Ok(())),
@@ -53,7 +53,7 @@ fn each_wish_gets_kafkas_answer_and_only_the_good_ones_become_records() {
     assert_eq!(results, expected.map(|(user, result)| (user.to_owned(), result)).into());
     apply(&mut access, &records);
     assert_eq!(access.scram.keys().collect::<Vec<_>>(), [NOBODY, "alice"]);
-    let (records, results) = alter(&access, vec![delete("alice", 1)]);
+    let (records, results) = alter(&access, vec![delete("alice", 1)], |_, _| false);
     assert_eq!((records.len(), results["alice"]), (1, Ok(())));
     apply(&mut access, &records);
     // The entry that is left keeps the users of the first start out.

@@ -38,8 +38,8 @@ const BUFFER_BYTES: usize = 32 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(25);
 /// A connection is closed this long after its last request began.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// For this long, the same credentials are not verified again.
-const SESSION_MS: i64 = 5_000;
+/// For this long, the same credentials are not verified again. A removed user must be rejected within five seconds.
+const SESSION_MS: i64 = 3_000;
 
 pub(super) struct Connection {
     server: Arc<Server>,

@@ -32,7 +32,7 @@ fn login() -> Login {
     let overrides = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
     let sources = ConfigSources { overrides: overrides.collect(), ..ConfigSources::default() };
     let config = Config::load(&sources).unwrap().config;
-    Authentication::new(&config, Arc::new(Clock::new())).login("SASL_PLAINTEXT").unwrap()
+    Authentication::new(&config, Arc::new(Clock::new())).login("SASL_PLAINTEXT", 1).unwrap()
 }
 
 fn now() -> Instant {

@@ -74,6 +74,9 @@ pub(super) async fn set(change: &mut Change) -> Applied {
             selected.push((mechanism, iterations));
         }
     }
+    if !existing.is_empty() {
+        effect.summary += " Console sessions with a replaced password end. Other connections stay open.";
+    }
     if selected.is_empty() {
         return Err(invalid("Select a mechanism."));
     }
@@ -95,7 +98,10 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
     let mut mechanisms = Mechanism::ALL.to_vec();
     mechanisms.retain(|mechanism| existing.iter().any(|it| it.mechanism == mechanism.name()));
     let effect = Effect {
-        summary: "The user will no longer be able to authenticate with SCRAM. Its ACLs and quotas remain.".to_owned(),
+        summary:
+            "The user will no longer be able to authenticate with SCRAM, and its console sessions end. Jackdaw also \
+                  closes its connections and deletes its delegation tokens. Its ACLs and quotas remain."
+                .to_owned(),
         headings: &["User", "Mechanism"],
         rows: mechanisms.iter().map(|mechanism| Row::new(&[&name, mechanism.name()])).collect(),
         warnings: own_user_warning(change, &name),
@@ -104,7 +110,7 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
     };
     change.confirm(effect)?;
     let (controller, mut applied) = (client.controller().await?, String::new());
-    for mechanism in mechanisms {
+    for mechanism in user::removal_order(&client, &name, mechanisms) {
         let request = user::deletion_request(&name, mechanism);
         user::send(&controller, &name, &request).await.map_err(|error| failed_after(&applied, error))?;
         applied = format!("The {} credential was deleted.", mechanism.name());

@@ -1,8 +1,9 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
+use crate::metadata::access::ScramCredential;
 use crate::metadata::record::PartitionState;
 
 fn created(n: u128) -> Record {
@@ -68,4 +69,25 @@ fn a_restored_machine_goes_on_where_the_snapshot_was_made() {
     assert_eq!(other.catalog().image(), machine.catalog().image());
     assert_eq!(apply(&mut other, 2, &[created(3)]), CommandResult::Applied(3));
     assert!(other.restore(b"{}").is_err());
+}
+
+#[test]
+fn a_removed_credential_is_reported_although_it_is_recreated_or_hidden_in_a_snapshot() {
+    let set = |user: &str, iterations: Option<i32>| {
+        let credential =
+            |iterations| ScramCredential { salt: vec![], stored_key: vec![], server_key: vec![], iterations };
+        let (user, mechanism, credential) = (user.to_owned(), "SCRAM-SHA-256".to_owned(), iterations.map(credential));
+        Record::AccessChanged { change: AccessChange::ScramCredential { user, mechanism, credential } }
+    };
+    let removed = |news: &News| BTreeSet::from_iter(news.take().removed_credentials.into_iter().map(|(user, _)| user));
+    let news = [Arc::<News>::default(), Arc::default()];
+    let [mut leader, mut lagging] = news.clone().map(MetadataMachine::new);
+    for machine in [&mut leader, &mut lagging] {
+        apply(machine, 0, &["changed", "kept", "recreated", "removed"].map(|user| set(user, Some(1))));
+    }
+    let changes = [set("changed", Some(2)), set("recreated", None), set("recreated", Some(2)), set("removed", None)];
+    apply(&mut leader, 4, &changes);
+    assert_eq!(removed(&news[0]), ["recreated", "removed"].map(str::to_owned).into());
+    lagging.restore(&leader.snapshot()()).unwrap();
+    assert_eq!(removed(&news[1]), ["changed", "recreated", "removed"].map(str::to_owned).into());
 }
