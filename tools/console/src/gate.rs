@@ -4,19 +4,20 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
-use axum::http::header::{CACHE_CONTROL, COOKIE, ORIGIN};
-use axum::http::{HeaderMap, HeaderValue, StatusCode};
+use axum::http::header::{CACHE_CONTROL, COOKIE, ORIGIN, SET_COOKIE};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use tokio::time::timeout_at;
 
 use crate::access::Access;
 use crate::origin::Hosts;
 use crate::sessions::Sessions;
 use crate::show::Text;
 use crate::transport::Reloader;
-use crate::viewer::Viewer;
+use crate::viewer::{PASSWORD_MAX_AGE, Viewer};
 use crate::visit::{Problem, Visit};
 
 /// The time for a request's body and its handler.
@@ -157,22 +158,37 @@ pub(crate) async fn protect(State(gate): State<Arc<Gate>>, request: Request, nex
 
 /// The layer around the routes that use the cluster. It gives the handler its [`Visit`], and renders its [`Problem`].
 pub(crate) async fn authenticate(State(gate): State<Arc<Gate>>, mut request: Request, next: Next) -> Response {
-    let is_safe = request.method().is_safe();
-    let Some(viewer) = gate.viewer(request.headers()) else {
-        let target = request.uri().path_and_query().filter(|_| is_safe).map_or("/", |target| target.as_str());
-        return Redirect::to(&format!("/sign-in?next={}", target.url())).into_response();
-    };
+    let (is_safe, headers) = (request.method().is_safe(), request.headers().clone());
+    let Some(viewer) = gate.viewer(&headers) else { return to_sign_in(request.uri(), is_safe) };
     let visit = Visit { gate, registry: viewer.registry(), viewer, uri: request.uri().clone() };
+    let end_session =
+        || ([(SET_COOKIE, visit.gate.close_session(&headers))], to_sign_in(&visit.uri, is_safe)).into_response();
     if visit.gate.read_only && !is_safe {
         return visit.problem(&Problem::read_only());
     }
-    request.extensions_mut().insert(visit.clone());
-    // Shorter than the outer limit, which has no page to show.
-    match tokio::time::timeout(REQUEST_TIMEOUT - Duration::from_secs(2), next.run(request)).await {
-        Ok(mut response) => match response.extensions_mut().remove::<Problem>() {
-            Some(problem) => visit.problem(&problem),
-            None => response,
-        },
-        Err(_) => visit.problem(&Problem::timed_out(is_safe)),
+    // Earlier than the outer limit, which has no page to show.
+    let deadline = tokio::time::Instant::now() + REQUEST_TIMEOUT - Duration::from_secs(2);
+    let is_authenticated = |max_age| timeout_at(deadline, visit.viewer.is_authenticated(max_age));
+    match is_authenticated(if is_safe { PASSWORD_MAX_AGE } else { Duration::ZERO }).await {
+        Ok(Ok(true)) => {}
+        Ok(Ok(false)) => return end_session(),
+        Ok(Err(error)) => return visit.problem(&error.into()),
+        Err(_) => return visit.problem(&Problem::timed_out(true)),
     }
+    request.extensions_mut().insert(visit.clone());
+    let Ok(mut response) = timeout_at(deadline, next.run(request)).await else {
+        return visit.problem(&Problem::timed_out(is_safe));
+    };
+    let Some(problem) = response.extensions_mut().remove::<Problem>() else { return response };
+    // The credential may have been removed since the check.
+    if problem.status == StatusCode::BAD_GATEWAY && matches!(is_authenticated(Duration::ZERO).await, Ok(Ok(false))) {
+        return end_session();
+    }
+    visit.problem(&problem)
+}
+
+/// Redirects to the sign-in page, which returns to `uri` if the request changes nothing.
+fn to_sign_in(uri: &Uri, is_safe: bool) -> Response {
+    let target = uri.path_and_query().filter(|_| is_safe).map_or("/", |target| target.as_str());
+    Redirect::to(&format!("/sign-in?next={}", target.url())).into_response()
 }

@@ -12,7 +12,7 @@ use jackdaw_admin::rates::{self, Rates};
 use jackdaw_admin::status::{self, Status};
 use jackdaw_admin::topics::{self, TopicList};
 use jackdaw_client::registry::Registry;
-use jackdaw_client::{Client, ClientError, human};
+use jackdaw_client::{Client, ClientError, PasswordCheck, human};
 use jackdaw_security::client::{Entrance, Login};
 use jackdaw_security::sasl::client::Credentials;
 use tokio::sync::{Mutex, OnceCell};
@@ -28,6 +28,8 @@ const SAMPLING_TIME: Duration = Duration::from_secs(10 * 60);
 const REUSE_FACTOR: u32 = 4;
 const MIN_REUSE: Duration = Duration::from_secs(2);
 const MAX_REUSE: Duration = Duration::from_secs(20);
+/// For this long, a session may read without another check of its password. A removed user must be out within five seconds.
+pub(crate) const PASSWORD_MAX_AGE: Duration = Duration::from_secs(2);
 const REGISTRY_TIMEOUT: Duration = Duration::from_secs(8);
 
 type Shared<T> = Result<Arc<T>, ClientError>;
@@ -39,6 +41,7 @@ pub(crate) struct Viewer {
     login: Option<Login>,
     /// The SASL user name.
     user: Option<String>,
+    password: Mutex<PasswordState>,
     connections: parking_lot::Mutex<Arc<Connections>>,
     status: Cached<Status>,
     topics: Cached<TopicList>,
@@ -57,6 +60,16 @@ struct Connections {
     registry: Option<Arc<Registry>>,
     client: OnceCell<Arc<Client>>,
     record_client: OnceCell<Arc<Client>>,
+    password_check: Mutex<PasswordCheck>,
+}
+
+/// What the checks of a session's password have found.
+#[derive(Default)]
+struct PasswordState {
+    /// The salt of the SCRAM credential at sign-in. It differs for a user that was recreated with the same password.
+    salt: Option<String>,
+    /// When the latest check began, and its result.
+    latest: Option<(Instant, Result<bool, ClientError>)>,
 }
 
 impl Connections {
@@ -67,7 +80,14 @@ impl Connections {
             registry = registry.map(|settings| settings.with_login(login));
         }
         let registry = registry.map(|settings| Arc::new(Registry::new(settings, REGISTRY_TIMEOUT)));
-        Arc::new(Connections { transport, entrance, registry, client: OnceCell::new(), record_client: OnceCell::new() })
+        Arc::new(Connections {
+            transport,
+            entrance,
+            registry,
+            client: OnceCell::new(),
+            record_client: OnceCell::new(),
+            password_check: Mutex::default(),
+        })
     }
 }
 
@@ -114,6 +134,7 @@ impl Viewer {
             reloader: Arc::clone(reloader),
             login,
             user,
+            password: Mutex::default(),
             connections: parking_lot::Mutex::new(connections),
             status: Cached::new(),
             topics: Cached::new(),
@@ -128,6 +149,30 @@ impl Viewer {
     /// The SASL user name.
     pub(crate) fn user(&self) -> Option<&str> {
         self.user.as_deref()
+    }
+
+    /// Whether the cluster still has the credential that the session signed in with, by a check that began at most `max_age`
+    /// ago. Once false, it stays false.
+    pub(crate) async fn is_authenticated(&self, max_age: Duration) -> Result<bool, ClientError> {
+        if self.login.is_none() {
+            return Ok(true);
+        }
+        let requested = Instant::now();
+        let mut state = self.password.lock().await;
+        match &state.latest {
+            Some((_, Ok(false))) => return Ok(false),
+            Some((began, result)) if *began + max_age >= requested => return result.clone(),
+            _ => {}
+        }
+        let (began, connections) = (Instant::now(), self.connections());
+        let check = async { connections.password_check.lock().await.run(&*self.client().await?).await };
+        let result = match Box::pin(check).await {
+            Ok(salt) => Ok(salt.is_none_or(|salt| *state.salt.get_or_insert_with(|| salt.clone()) == salt)),
+            Err(ClientError::NoEntry { .. }) => Ok(false),
+            Err(error) => Err(error),
+        };
+        state.latest = Some((began, result.clone()));
+        result
     }
 
     fn connections(&self) -> Arc<Connections> {

@@ -103,7 +103,12 @@ async fn authenticate(gate: &Gate, attempt: &Attempt) -> Result<Arc<Viewer>, (St
             let is_rejection = |error: &ClientError| matches!(error, ClientError::NoEntry { .. });
             for login in kafka.logins(&attempt.mechanism, &attempt.user, &attempt.password) {
                 let viewer = Viewer::new(&gate.bootstrap, &gate.reloader, Some(login));
-                let Err(error) = viewer.client().await else { return Ok(viewer) };
+                let connect = async {
+                    viewer.client().await?;
+                    // The first check records the credential that later ones must find.
+                    viewer.is_authenticated(Duration::ZERO).await
+                };
+                let Err(error) = connect.await else { return Ok(viewer) };
                 errors.push(error);
                 if !errors.iter().all(is_rejection) {
                     break;

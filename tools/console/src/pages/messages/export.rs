@@ -19,6 +19,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::{LISTED_BYTES, PAGE_RECORDS, Search, decoding, read};
 use crate::contents::Contents;
 use crate::show::Text;
+use crate::viewer::PASSWORD_MAX_AGE;
 use crate::visit::{Outcome, Problem, Visit};
 
 /// A scan after the first one has about this many bytes of records, judging by the one before it.
@@ -44,6 +45,9 @@ impl Export {
     /// The lines of the next scan, or `None` at the end.
     async fn next_lines(&mut self) -> Result<Option<Vec<u8>>, Problem> {
         let Some(resume) = self.next.take() else { return Ok(None) };
+        if !self.visit.viewer.is_authenticated(PASSWORD_MAX_AGE).await? {
+            return Err(Problem::invalid("The session has ended, because its user was removed or has a new password."));
+        }
         let mut wanted = self.search.wanted().map_err(Problem::invalid)?;
         wanted.columns.clear();
         let contents = Contents::new(wanted, decoding(&self.visit, self.search.view, LISTED_BYTES)?);
