@@ -5,14 +5,16 @@
 //! - A name has at most one lookup in flight. It has a thread of its own, and outlives its callers.
 //! - A name that has resolved before gets its last known addresses if the lookup is late or fails.
 //!
-//! Those addresses may belong to another host by now, so the caller must check which one has responded.
+//! Those addresses may belong to another host by now, so the caller must check which one has responded. A node has sent its
+//! credentials before that check, so a name loses its addresses as soon as a name server responds that it has none.
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use dns_lookup::{AddrInfoHints, LookupErrorKind, SockType};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -22,13 +24,12 @@ const LATE_AFTER: Duration = Duration::from_millis(100);
 /// A mirror's source can advertise any number of names.
 const MAX_NAMES: usize = 4_096;
 
-static RESOLVER: LazyLock<Resolver> =
-    LazyLock::new(|| Resolver::new(|host| (host, 0).to_socket_addrs().map(Iterator::collect)));
+static RESOLVER: LazyLock<Resolver> = LazyLock::new(|| Resolver::new(look_up));
 
 /// The addresses of `host`, which is a name or an IP address. Without known ones, it waits for as long as the lookup takes.
 ///
 /// # Errors
-/// The lookup has failed, and the name has never resolved.
+/// The name does not exist, or the lookup has failed and no addresses are known.
 pub async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let mut addresses = match host.parse::<IpAddr>() {
         Ok(address) => vec![SocketAddr::new(address, 0)],
@@ -48,9 +49,19 @@ pub async fn resolve_address(address: &str) -> io::Result<Vec<SocketAddr>> {
     resolve(host.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(host), port).await
 }
 
-/// Whether [`resolve`] is waiting for the first addresses of this name.
+/// Whether [`resolve`] is waiting for a lookup of this name, which has no known addresses.
 pub fn is_waiting_for(host: &str) -> bool {
     RESOLVER.is_waiting_for(host)
+}
+
+/// The kind of the error is `NotFound` if the name does not exist or has no address, as opposed to a failure of the name servers.
+fn look_up(host: &str) -> io::Result<Vec<SocketAddr>> {
+    let hints = AddrInfoHints { socktype: SockType::Stream.into(), ..AddrInfoHints::default() };
+    let found = dns_lookup::getaddrinfo(Some(host), None, Some(hints)).map_err(|error| match error.kind() {
+        LookupErrorKind::NoName | LookupErrorKind::NoData => io::Error::new(io::ErrorKind::NotFound, error),
+        _ => io::Error::other(error),
+    })?;
+    found.map(|info| Ok(info?.sockaddr)).collect()
 }
 
 type LookUp = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
@@ -62,7 +73,7 @@ struct Resolver {
 
 #[derive(Default)]
 struct Name {
-    /// From the last lookup that succeeded.
+    /// From the last lookup that succeeded, unless a later one has found that the name does not exist.
     addresses: Vec<SocketAddr>,
     /// Of the last lookup that failed.
     error: String,
@@ -108,26 +119,35 @@ impl Resolver {
         let name = names.entry(host.to_owned()).or_default();
         if name.borrow().late_at.is_none() {
             name.send_modify(|it| it.late_at = Some(sleep(LATE_AFTER).deadline()));
-            let (look_up, host, sender) = (self.look_up.clone(), host.to_owned(), name.clone());
+            let (look_up, owned, sender) = (self.look_up.clone(), host.to_owned(), name.clone());
             // Not a thread of the runtime, whose shutdown would wait for it.
             let thread = std::thread::Builder::new().name("dns".to_owned());
-            if let Err(error) = thread.spawn(move || end_lookup(&sender, look_up(&host))) {
-                end_lookup(name, Err(error));
+            if let Err(error) = thread.spawn(move || end_lookup(&owned, &sender, look_up(&owned))) {
+                end_lookup(host, name, Err(error));
             }
         }
         name.subscribe()
     }
 }
 
-fn end_lookup(name: &watch::Sender<Name>, result: io::Result<Vec<SocketAddr>>) {
+fn end_lookup(host: &str, name: &watch::Sender<Name>, result: io::Result<Vec<SocketAddr>>) {
+    let mut removed = Vec::new();
     name.send_modify(|name| {
         match result {
             Ok(addresses) if !addresses.is_empty() => name.addresses = addresses,
             Ok(_) => name.error = "it has no address".to_owned(),
-            Err(error) => name.error = error.to_string(),
+            Err(error) => {
+                if error.kind() == io::ErrorKind::NotFound {
+                    removed = std::mem::take(&mut name.addresses);
+                }
+                name.error = error.to_string();
+            }
         }
         name.late_at = None;
     });
+    if let Some(address) = removed.first().map(SocketAddr::ip) {
+        tracing::warn!(host, %address, "cannot resolve a name that no longer exists: its last address is not used");
+    }
 }
 
 #[cfg(test)]

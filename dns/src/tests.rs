@@ -55,6 +55,20 @@ async fn last_known_address_outlasts_failed_lookups_until_the_name_has_another()
 }
 
 #[tokio::test]
+async fn removed_name_has_no_address_until_it_exists_again() {
+    let (resolver, results) = resolver();
+    let removed = io::Error::new(io::ErrorKind::NotFound, "no such name");
+    for (result, expected) in
+        [(Ok(at(1)), at(1)), (Err(removed), vec![]), (Err(io::Error::other("down")), vec![]), (Ok(at(2)), at(2))]
+    {
+        results.send(result).unwrap();
+        resolver.begin_lookup(HOST);
+        await_end_of_lookup(&resolver).await;
+        assert_eq!(resolver.names.lock()[HOST].borrow().addresses, expected);
+    }
+}
+
+#[tokio::test]
 async fn name_that_has_never_resolved_fails_with_the_cause() {
     let (resolver, results) = resolver();
     results.send(Err(io::Error::other("no such name"))).unwrap();
