@@ -102,6 +102,13 @@ pub enum StartError {
     Thread(#[from] std::io::Error),
 }
 
+impl StartError {
+    /// Whether another process has the port of a listener.
+    pub fn is_port_in_use(&self) -> bool {
+        matches!(self, StartError::Listen(ListenError::InUse { .. }))
+    }
+}
+
 impl From<DirsError> for StartError {
     fn from(error: DirsError) -> StartError {
         match error {

@@ -122,6 +122,14 @@ def late_address(guest):
     check("the service restarts until its address exists", unit(guest, "ActiveState") == "active")
 
 
+def temporary_directories(guest):
+    for directory in ["/tmp/kraft-combined-logs", "/dev/shm/logs"]:
+        restart(guest, **{"log.dirs": directory})
+        client.produce("temporary", range(100))
+        guest.run("systemctl restart jackdaw")
+        client.check_records(f"a restart keeps the records in {directory}", "temporary", 100)
+
+
 def power_cut(guest):
     guest.run(
         """mkfs.ext4 -q /dev/vdb; mkfs.xfs -q /dev/vdc; mkdir /ext4 /xfs
@@ -175,9 +183,37 @@ def removal(guest):
     check("a purge keeps only the data", left.split() == ["/var/lib/jackdaw/old-0"], json.dumps(left))
 
 
+def masked_unit(guest):
+    guest.run("systemctl mask jackdaw")
+    install(guest, "static")
+    check("an installation does not start a masked unit", unit(guest, "ActiveState") == "inactive")
+    guest.run("dpkg --purge jackdaw; systemctl unmask jackdaw")
+
+
+def used_port(guest):
+    guest.run("dpkg --extract static.deb /opt/other")
+    guest.run("systemd-run --unit=other --service-type=notify /opt/other/usr/bin/jackdaw serve --data-dir /opt/data")
+    install(guest, "static")
+    state = [unit(guest, name) for name in ["ActiveState", "NRestarts", "UnitFileState"]]
+    check("the service never retries a port that another server has", state == ["failed", "0", "disabled"], state)
+    guest.run("systemctl stop other")
+
+
 main(
     installation,
-    [upgrade, kerberos, console, other_variant, late_address, power_cut, nfs, removal],
+    [
+        upgrade,
+        kerberos,
+        console,
+        other_variant,
+        late_address,
+        temporary_directories,
+        power_cut,
+        nfs,
+        removal,
+        masked_unit,
+        used_port,
+    ],
     diagnosis="journalctl --unit=jackdaw --lines=60",
     ports=[9092],
 )

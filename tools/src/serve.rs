@@ -27,6 +27,7 @@ use jackdaw_client::human;
 use jackdaw_console::Supervision;
 use jackdaw_console::embedded::{self, Embedded, EmbeddedArgs};
 use jackdaw_storage::{OpenError, ProcessUsage, StorageError};
+use jackdaw_terminal::output::CliError;
 use jackdaw_terminal::stop::{is_hangup_ignored, signals_are_handled};
 use rustix::process::{Resource, Rlimit, getegid, geteuid, getrlimit, setrlimit};
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -41,7 +42,7 @@ use formatted::Formatted;
 ///
 /// Without options, starts a single broker on 127.0.0.1:9092 with its data in ./jackdaw-data. Settings have Kafka's
 /// names. They are read from a properties file, from KAFKA_* environment variables (dots become underscores), and from
-/// --override; each source overrides the previous one.
+/// --override; each source overrides the previous one. The exit code is 98 if a port is in use.
 #[derive(Args, Debug)]
 pub(crate) struct ServeArgs {
     /// A server.properties file in Apache Kafka's format
@@ -96,6 +97,9 @@ const FEW_OPEN_FILES: u64 = 10_000;
 /// The blocking pool without the shares of the log directories: tokio's default.
 const BLOCKING_THREADS: usize = 512;
 
+/// `EADDRINUSE`. After this exit code, `packaging/jackdaw.service` does not restart, and `packaging/deb/postinst` disables it.
+const PORT_IN_USE_EXIT_CODE: u8 = 98;
+
 /// Runs a broker until SIGTERM, SIGINT or SIGHUP.
 pub(crate) fn run(args: ServeArgs) -> ExitCode {
     keep_new_files_private();
@@ -131,11 +135,15 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }
-    for message in unused_volumes(&loaded.config, &env) {
-        tracing::error!("{message}");
+    match unused_volumes(&loaded.config, &env) {
+        Ok(messages) => messages.iter().for_each(|message| tracing::error!("{message}")),
+        Err(error) => return fail(&error),
     }
     let console = match args.console.bind(listeners_for_console(&loaded.config), registry_for_console(&loaded.config)) {
         Ok(console) => console,
+        Err(error) if matches!(&error, CliError::Io { error, .. } if error.kind() == std::io::ErrorKind::AddrInUse) => {
+            return fail_on_used_port(&error);
+        }
         Err(error) => return fail(&error),
     };
     raise_open_files();
@@ -236,6 +244,11 @@ fn fail(error: &dyn std::fmt::Display) -> ExitCode {
     ExitCode::FAILURE
 }
 
+fn fail_on_used_port(error: &dyn std::fmt::Display) -> ExitCode {
+    fail(error);
+    ExitCode::from(PORT_IN_USE_EXIT_CODE)
+}
+
 /// A further line for an error about the permissions of a log directory.
 fn chown_hint(error: &StartError, log_dirs: &[PathBuf]) -> Option<String> {
     let StartError::LogDir(OpenError::Storage(StorageError::Io { path, source, .. })) = error else { return None };
@@ -319,6 +332,7 @@ async fn serve(
     while_starting.abort();
     let running = match started {
         Ok(running) => running,
+        Err(error) if error.is_port_in_use() => return fail_on_used_port(&error),
         Err(error) => return fail(&format_args!("{error}{}", chown_hint(&error, &log_dirs).unwrap_or_default())),
     };
     let supervision =

@@ -120,3 +120,15 @@ fn the_error_for_an_inaccessible_data_directory_has_the_user_id_and_the_command(
         assert!(error.ends_with(&format!("sudo chown -R 10001:10002 {directory}\n")), "{error}");
     }
 }
+
+#[test]
+fn the_image_does_not_create_its_log_directory_next_to_an_unused_volume() {
+    let root = tempfile::tempdir().unwrap();
+    let (table, data) = (root.path().join("proc/self/mountinfo"), root.path().join("tmp/logs"));
+    fs::create_dir_all(table.parent().unwrap()).unwrap();
+    fs::write(table, "3 1 8:1 /volumes/named/_data /var/lib/kafka/data rw - ext4 /dev/sda rw\n").unwrap();
+    let output =
+        Options::new().data_dir(&data).environment("JACKDAW_IMAGE_ROOT", root.path().to_str().unwrap()).refused();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("set KAFKA_LOG_DIRS=/var/lib/kafka/data.") && !data.exists(), "{error}");
+}

@@ -155,6 +155,7 @@ fn a_port_that_is_taken_is_named_with_the_way_to_change_it() {
         let port = taken.local_addr().unwrap().port();
         let output = Options::new().argument("--listen").argument(format!("{host}:{port}")).refused();
         says(&output, &[&port.to_string(), "in use", &format!("--listen {host}:PORT")]);
+        assert_eq!(output.status.code(), Some(98), "the systemd unit must not restart the broker");
     }
 }
 
@@ -163,6 +164,7 @@ fn a_taken_metrics_port_is_reported_with_its_own_setting() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let output = Options::new().set("metrics.listener", taken.local_addr().unwrap()).refused();
     says(&output, &["in use", "listen elsewhere: metrics.listener=127.0.0.1:PORT"]);
+    assert_eq!(output.status.code(), Some(98));
 }
 
 #[test]

@@ -155,12 +155,11 @@ def test_records_on_a_vendors_volume_outlive_the_container(image):
                 container.stop()
 
 
-def test_an_unused_data_volume_is_logged_as_an_error(image):
+def test_an_unused_data_volume_fails_the_first_startup(image):
     volumes = {"/var/lib/kafka/data": image.volume("/var/lib/kafka/data", "named")}
     with Container(image, APACHE | {"KAFKA_LOG_DIRS": "/tmp/kraft-combined-logs"}, volumes=volumes) as container:
-        container.wait_for_log(STARTED)
-        container.wait_for_log("ERROR THE VOLUME AT /var/lib/kafka/data IS NOT USED")
-        assert container.log().count("IS NOT USED") == 1
+        assert container.exit_code() == 1
+        assert "set KAFKA_LOG_DIRS=/var/lib/kafka/data" in container.log()
 
 
 def test_bitnami_commands_name_the_nodes_of_one_cluster(image):

@@ -145,4 +145,5 @@ fn a_port_in_use_fails_the_brokers_startup() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let output = Options::new().argument(format!("--console={}", taken.local_addr().unwrap())).refused();
     assert!(String::from_utf8_lossy(&output.stderr).contains("the console cannot listen on"), "{output:?}");
+    assert_eq!(output.status.code(), Some(98));
 }

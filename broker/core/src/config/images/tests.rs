@@ -188,14 +188,30 @@ fn of_two_volumes_the_one_with_data_is_used() {
     container.assert_path(&container.load(&[]), "log.dirs", "/tmp/kafka-logs");
 }
 
+fn unused_volumes(container: &Container, log_dirs: &str) -> Result<String, String> {
+    let variable = format!("KAFKA_LOG_DIRS={}", container.path(log_dirs).display());
+    let env = [("JACKDAW_IMAGE_ROOT", "/"), ("JACKDAW_IMAGE_LOG_DIRS", "/var/lib/jackdaw")];
+    let env = env.map(|(name, path)| (name.to_owned(), container.path(path).display().to_string())).into();
+    crate::config::unused_volumes(&container.load(&[&variable]), &env).map(|messages| messages.join("\n"))
+}
+
 #[test]
-fn a_volume_that_looks_meant_for_data_is_reported_if_it_is_not_used() {
+fn an_unused_volume_fails_startup_only_if_it_would_last_and_the_log_directory_would_not() {
+    let points = ["/var/lib/kafka/data", "/disk"];
+    assert!(unused_volumes(&with_volumes(&points, &[]), "/disk/logs").unwrap().contains("IS NOT USED"));
+    for (in_memory, fails) in [("/disk", true), ("/var/lib/kafka/data", false)] {
+        let line =
+            |point| format!("3 1 8:1 / {point} rw - {} x rw\n", if point == in_memory { "tmpfs" } else { "ext4" });
+        let container = Container::with(&[("/proc/self/mountinfo", &points.map(line).concat())]);
+        assert_eq!(unused_volumes(&container, "/disk/logs").is_err(), fails, "{in_memory}");
+    }
+    assert_eq!(unused_volumes(&with_volumes(&[], &[]), "/tmp/kraft-combined-logs").unwrap(), "");
+}
+
+#[test]
+fn an_unused_volume_for_data_fails_the_first_startup_and_is_reported_later() {
     let unused = |points: &[&str], log_dirs: &str, stored: &str| {
-        let container = with_volumes(points, &[(stored, "")]);
-        let variable = format!("KAFKA_LOG_DIRS={}", container.path(log_dirs).display());
-        let env = [("JACKDAW_IMAGE_ROOT", "/"), ("JACKDAW_IMAGE_LOG_DIRS", "/var/lib/jackdaw")];
-        let env = env.map(|(name, path)| (name.to_owned(), container.path(path).display().to_string())).into();
-        crate::config::unused_volumes(&container.load(&[&variable]), &env).join("\n")
+        unused_volumes(&with_volumes(points, &[(stored, "")]), log_dirs)
     };
     for (point, log_dirs, stored, advice) in [
         ("/var/lib/kafka/data", "/tmp/kraft-combined-logs", "/none", "KAFKA_LOG_DIRS=/var/lib/kafka/data."),
@@ -206,16 +222,19 @@ fn a_volume_that_looks_meant_for_data_is_reported_if_it_is_not_used() {
         ("/var/lib/jakdaw", "/var/lib/jackdaw", "/var/lib/jakdaw/README", "KAFKA_LOG_DIRS=/var/lib/jakdaw."),
         ("/tmp/kafka_log", "/var/lib/jackdaw", "/none", "KAFKA_LOG_DIRS=/tmp/kafka_log."),
         ("/storage", "/var/lib/jackdaw", "/storage/.gitkeep", "KAFKA_LOG_DIRS=/storage."),
-        ("/old", "/var/lib/jackdaw", "/old/meta.properties", "to use that, set KAFKA_LOG_DIRS=/old."),
+        ("/old", "/var/lib/jackdaw", "/old/meta.properties", "set KAFKA_LOG_DIRS=/old."),
     ] {
-        let message = unused(&[point], log_dirs, stored);
+        let error = unused(&[point], log_dirs, stored).unwrap_err();
+        assert!(error.contains(advice) && error.contains("would be lost"), "{error}");
+        let with_data = with_volumes(&[point], &[(stored, ""), (&format!("{log_dirs}/meta.properties"), "")]);
+        let message = unused_volumes(&with_data, log_dirs).unwrap();
         assert!(message.contains(advice) && message.contains("may be lost") && !message.contains('\n'), "{message}");
     }
     let not_for_data = ["/etc/kafka", "/var/log/kafka", "/opt/kafka/logs", "/bitnami/kafka/config", "/data ro"];
-    assert_eq!(unused(&not_for_data, "/logs", "/none"), "");
-    assert_eq!(unused(&["/disk", "/test-data"], "/disk/kafka", "/none"), "");
-    assert_eq!(unused(&["/scripts"], "/logs", "/scripts/create-topics.sh"), "");
-    assert_eq!(unused(&["/opt/kafka/logs"], "/logs", "/opt/kafka/logs/lost+found"), "");
+    assert_eq!(unused(&not_for_data, "/logs", "/none").unwrap(), "");
+    assert_eq!(unused(&["/disk", "/test-data"], "/disk/kafka", "/none").unwrap(), "");
+    assert_eq!(unused(&["/scripts"], "/logs", "/scripts/create-topics.sh").unwrap(), "");
+    assert_eq!(unused(&["/opt/kafka/logs"], "/logs", "/opt/kafka/logs/lost+found").unwrap(), "");
 }
 
 const BITNAMI: &str = "

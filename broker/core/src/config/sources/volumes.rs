@@ -98,7 +98,10 @@ pub(super) fn data_dir(env: &Env, preferred: Option<&str>) -> Option<String> {
 }
 
 /// A message for each volume that looks meant for data, and that `config` does not use.
-pub fn unused_volumes(config: &Config, env: &Env) -> Vec<String> {
+///
+/// # Errors
+/// Such a volume would outlive the container, and a log directory is new and would not.
+pub fn unused_volumes(config: &Config, env: &Env) -> Result<Vec<String>, String> {
     let volumes = mounted(env);
     let local = |dir: &Path| path(env, &dir.to_string_lossy());
     // A directory is on the innermost volume that contains it.
@@ -112,30 +115,42 @@ pub fn unused_volumes(config: &Config, env: &Env) -> Vec<String> {
         config.log_dirs.iter().chain(&config.metadata_log_dir).chain(&store).filter_map(volume_of).collect();
     let is_data_kept = config.log_dirs.iter().all(|dir| volume_of(dir).is_some_and(|volume| !volume.is_anonymous));
     let dirs: Vec<String> = config.log_dirs.iter().map(|dir| dir.display().to_string()).collect();
+    let dirs = dirs.join(", ");
     let risk = if is_data_kept { "" } else { ", and may be lost when the container is replaced" };
+    let is_lasting = |volume: &Volume| !volume.is_anonymous && !volume.is_in_memory;
+    let new_and_transient = config
+        .log_dirs
+        .iter()
+        .find(|dir| holds_data(&dir.to_string_lossy()) == Some(false) && !volume_of(dir).is_some_and(is_lasting));
 
-    let message = |volume: &Volume| {
+    let mut messages = Vec::new();
+    // A volume with a used one inside of it holds other files, such as Bitnami's configuration.
+    let is_used = |volume: &Volume| used.iter().any(|used| used.point.starts_with(&volume.point));
+    for volume in volumes.iter().filter(|volume| volume.is_writable && !is_used(volume)) {
         let candidates = [volume.data_dir().to_owned(), volume.point.clone(), volume.point.join("data")];
         let with_data = candidates.iter().find(|dir| holds_data(&local(dir).to_string_lossy()) == Some(true));
         let is_known = DATA_DIRS.into_iter().any(|known| volume.is_for(known))
             || env.get(IMAGE_LOG_DIRS).is_some_and(|own| Path::new(own) == local(&volume.point));
         let is_likely = || !is_data_kept && volume.looks_meant_for_data(&local(&volume.point));
+        if with_data.is_none() && (volume.is_anonymous || !(is_known || is_likely())) {
+            continue;
+        }
+        let (point, dir) = (volume.point.display(), with_data.unwrap_or(&candidates[0]).display());
+        if let Some(new) = new_and_transient.filter(|_| !volume.is_in_memory) {
+            let new = new.display();
+            return Err(format!(
+                "The volume at {point} is not used, and the records in {new} would be lost with the container. To use the \
+                 volume, set KAFKA_LOG_DIRS={dir}. If it is for other files, mount it read-only, or mount another at {new}."
+            ));
+        }
         let advice = match with_data {
-            Some(dir) => {
-                format!("The volume has other data of a broker; to use that, set KAFKA_LOG_DIRS={}", dir.display())
-            }
-            None if !volume.is_anonymous && (is_known || is_likely()) => {
-                let dir = volume.data_dir().display();
-                format!("To use the volume, stop the broker, move its data to {dir}, and set KAFKA_LOG_DIRS={dir}")
-            }
-            None => return None,
+            Some(_) => "The volume has other data of a broker; to use that,".to_owned(),
+            None => format!("To use the volume, stop the broker, move its data to {dir}, and"),
         };
-        let (point, dirs) = (volume.point.display(), dirs.join(", "));
-        Some(format!(
-            "THE VOLUME AT {point} IS NOT USED: the data is in {dirs}{risk}. {advice}. Otherwise remove the mount."
-        ))
-    };
-    // A volume with a used one inside of it holds other files, such as Bitnami's configuration.
-    let is_used = |volume: &Volume| used.iter().any(|used| used.point.starts_with(&volume.point));
-    volumes.iter().filter(|volume| volume.is_writable && !is_used(volume)).filter_map(message).collect()
+        messages.push(format!(
+            "THE VOLUME AT {point} IS NOT USED: the data is in {dirs}{risk}. {advice} set KAFKA_LOG_DIRS={dir}. Otherwise \
+             remove the mount."
+        ));
+    }
+    Ok(messages)
 }
