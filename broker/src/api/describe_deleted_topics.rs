@@ -77,9 +77,8 @@ fn is_past_retention(ctx: &Context<'_>, id: Uuid, topic: &DeletedTopic) -> bool 
     let config = TopicConfig::resolve(&topic.configs, &ctx.broker.config()).shared_log();
     let horizon_ms = ctx.broker.clock.now_ms().saturating_sub(config.retention_ms);
     let is_past = |index| {
-        // No record is newer than its upload.
-        let head = topic.tiered.head(id, index).filter(|head| !head.is_empty());
-        head.is_some_and(|head| head.uploaded_ms < horizon_ms)
+        // Only the bucket has the age of tiered records, so they count as past.
+        topic.tiered.head(id, index).is_some_and(|head| !head.is_empty())
             || DeletedCopy::first_timestamp(ctx.broker.topics.dirs(), (id, index)).is_some_and(|ms| ms < horizon_ms)
     };
     config.delete && config.retention_ms >= 0 && (0..).take(topic.partitions.len()).any(is_past)

@@ -38,7 +38,7 @@ api! {
             partitions: Vec<DescribedDeletedPartition>,
             /// The disk space that it takes on this broker; -1 if that is unknown.
             disk_bytes: i64 [tag 0] = -1,
-            /// Only for a selected topic: whether this broker has records of it that are older than its `retention.ms`.
+            /// Only for a selected topic: whether it has records that are older than its `retention.ms`, or of unknown age.
             is_past_retention: bool [tag 1],
         }
         pub struct DescribedDeletedPartition {

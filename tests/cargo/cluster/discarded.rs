@@ -194,7 +194,7 @@ fn stray_is_reported_and_expires_while_its_partition_has_a_full_isr_elsewhere() 
     cluster.produce("probe", 0, &numbered(0, 1));
     cluster.jackdaw(&["topic", "reassign", "probe", "--partition", "0", "--replicas", "1", "--yes"]);
     wait_entries(&cluster, &["reason"], &json!([["stray"], ["reassigned"]]));
-    cluster.jackdaw(&["config", "set", "--all-brokers", "log.discarded.retention.ms=1"]);
+    cluster.jackdaw(&["config", "set", "--all-brokers", "log.discarded.retention.ms=1", "--yes"]);
     wait_entries(&cluster, &["reason"], &json!([["stray"]]));
 
     cluster.start_node(3);
@@ -212,7 +212,7 @@ fn stray_of_a_partition_with_one_replica_does_not_expire() {
         cluster.jackdaw(&["topic", "reassign", topic, "--partition", "0", "--replicas", replicas, "--yes"]);
     }
     cluster.wait_isr(TOPIC, 0, &[1, 3]);
-    cluster.jackdaw(&["config", "set", "--all-brokers", "log.discarded.retention.ms=1"]);
+    cluster.jackdaw(&["config", "set", "--all-brokers", "log.discarded.retention.ms=1", "--yes"]);
     cluster.start_node(2);
     cluster.wait_for("the expiry", |it| it.said(2).contains("removing an expired stray").then_some(()));
     wait_entries(&cluster, &["topic"], &json!([["single"]]));
@@ -272,9 +272,9 @@ fn discarded_records_are_removed_by_their_limits() {
         cluster.wait_isr(TOPIC, 0, &[2, 3]);
         cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3", "--yes"]);
         wait_entries(&cluster, &["reason"], &json!([["reassigned"]]));
-        cluster.jackdaw(&["config", "set", limit, "--all-brokers"]);
+        cluster.jackdaw(&["config", "set", limit, "--all-brokers", "--yes"]);
         wait_entries(&cluster, &["reason"], &json!([]));
-        cluster.jackdaw(&["config", "set", restored, "--all-brokers"]);
+        cluster.jackdaw(&["config", "set", restored, "--all-brokers", "--yes"]);
         cluster.jackdaw(&["topic", "reassign", TOPIC, "--partition", "0", "--replicas", "3,2", "--yes"]);
     }
     let log = cluster.said(2);

@@ -152,7 +152,7 @@ fn deleted_topics_of_one_name_are_chosen_by_id() {
 fn shorter_period_warns_and_expires_deleted_topics() {
     let cluster = start(ClusterOptions::nodes(1));
     delete(&cluster);
-    let set = ["config", "set", "--all-brokers", "log.discarded.retention.ms=3", "-b", &cluster.bootstrap()];
+    let set = ["config", "set", "--all-brokers", "log.discarded.retention.ms=3", "--yes", "-b", &cluster.bootstrap()];
     assert!(commands::run(Command::new(broker::binary()).args(set), "").expect(0).err.contains("may delete"));
     cluster.wait_for("the purge", |cluster| deleted(cluster).is_empty().then_some(()));
     wait_entries(&cluster, 1, 0);
@@ -290,19 +290,25 @@ fn lists_show_the_disk_space_of_deleted_topics_until_their_purge() {
 }
 
 #[test]
-fn undeletion_warns_only_of_remaining_records_that_are_past_their_retention() {
+fn undeletion_needs_yes_only_for_remaining_records_that_are_past_their_retention() {
     let cluster = ClusterOptions::nodes(1).start();
     cluster.create_topic(TOPIC, 1, 1, &[("retention.ms", "-1")]);
     cluster.produce(TOPIC, 0, &Batch::of(["old"]).timestamp(now_ms() - 7_200_000));
     cluster.produce(TOPIC, 0, &Batch::of(["new"]).timestamp(now_ms()));
-    for (change, warns) in [
+    for (change, needs_yes) in [
         ("topic alter orders --config retention.ms=3h", false),
-        ("topic alter orders --config retention.ms=1h", true),
+        ("topic alter orders --config retention.ms=1h --yes", true),
         ("topic trim orders --offset 1 --yes", false),
     ] {
         hints(&cluster, change, 0);
         delete(&cluster);
-        assert_eq!(hints(&cluster, "topic undelete orders", 0).contains("past its retention.ms"), warns, "{change}");
+        if needs_yes {
+            let error = hints(&cluster, "topic undelete orders", 2);
+            assert!(error.contains("past its retention.ms") && error.contains("pass --yes"), "{error}");
+            hints(&cluster, "topic undelete orders --yes", 0);
+        } else {
+            assert!(!hints(&cluster, "topic undelete orders", 0).contains("past its retention.ms"), "{change}");
+        }
     }
 }
 

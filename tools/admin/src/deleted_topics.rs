@@ -40,9 +40,9 @@ pub struct DeletedTopic {
     /// Whether an unavailable broker may have some of the missing records.
     #[serde(skip)]
     pub awaits_broker: bool,
-    /// Whether it has records that are older than its `retention.ms`. Only [`find`] checks that.
+    /// Whether it has records that are older than its `retention.ms`, or of unknown age. Only [`find`] checks that.
     #[serde(skip)]
-    pub is_past_retention: bool,
+    pub may_be_past_retention: bool,
     #[serde(skip)]
     pub deletion: Deletion,
     #[serde(skip)]
@@ -208,7 +208,7 @@ fn merge(topic: &DescribedDeletedTopic, retention_ms: i64, reports: &[(i32, &Des
         disk_bytes: reports.iter().try_fold(0_u64, |sum, (_, it)| sum.checked_add(it.disk_bytes.try_into().ok()?)),
         incomplete,
         awaits_broker,
-        is_past_retention: reports.iter().any(|(_, it)| it.is_past_retention),
+        may_be_past_retention: reports.iter().any(|(_, it)| it.is_past_retention),
         deletion: Deletion::of(topic),
         best_copies,
     }

@@ -12,7 +12,7 @@
 //! | `topics::describe(&client, name)` | `TopicDetail`: one topic with its partitions |
 //! | `deleted_topics::list(&client)` | `DeletedTopics`, with what each lacks; `find` selects some, and `undelete` and `purge` change one |
 //! | `settings::describe(&client, Resource::Topic(name))` | `Vec<Setting>`; `Client::alter_configs` changes them |
-//! | `retention::warnings(&client, resource, set, unset)` | the changes of configs that may delete records |
+//! | `retention::impact(&client, scope, set, unset)` | the changes of configs that may delete records |
 //! | `groups::list(&client)` | `GroupList`: names, types and states |
 //! | `groups::describe_all(&client)` | `Groups`: all groups with members, and lag in records and seconds |
 //! | `groups::describe(&client, name)` | `GroupLag`: the same for one group |

@@ -5,13 +5,19 @@ mod count;
 use std::collections::BTreeMap;
 
 use futures_util::future::BoxFuture;
-use jackdaw_client::{Client, human};
+use jackdaw_client::{Client, RESOURCE_BROKER, human};
 
 use crate::settings::{self, Resource, Setting};
 use crate::survey::Survey;
+use crate::tiering;
 
 /// The topic config that rejects deletions and a shorter retention.
 pub const PROTECTION: &str = "deletion.protection.enable";
+const BACKUP: &str = "remote.backup.enable";
+const BACKUP_DEFAULT: &str = "log.remote.backup.enable";
+/// The broker configs that keep records which no request counts: discarded ones, deleted topics, and those that a restore holds.
+const SAFEGUARDS: [&str; 3] =
+    ["log.discarded.retention.ms", "log.discarded.max.disk.percent", "log.deletion.hold.until.ms"];
 
 /// Those of these topics that are protected, as far as the principal may describe their configs. Each has a message with the fix.
 pub async fn protected(client: &Client, topics: &[&str]) -> BTreeMap<String, String> {
@@ -56,6 +62,7 @@ pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) 
         | "retention.hold.max.ms"
         | "retention.hold.max.bytes"
         | "delete.retention.ms"
+        | "deletion.hold.until.ms"
         | "discarded.retention.ms"
         | "discarded.max.disk.percent"
         | "max.compaction.lag.ms"
@@ -68,22 +75,25 @@ pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) 
     }
 }
 
-/// A warning for each of these changes that may delete records, and a last one with the count of [`deleted_records`]. It
-/// reads the current values, so it must precede the change. If they cannot be read, it assumes the worst.
-pub async fn warnings(client: &Client, of: Resource<'_>, set: &[(String, String)], unset: &[String]) -> Vec<String> {
-    match of {
-        Resource::Topic(name) => warnings_in(client, Scope::Topic(name), set, unset).await,
-        Resource::Broker(id) => warnings_in(client, Scope::Broker(id), set, unset).await,
-        Resource::Loggers(_) | Resource::Group(_) => Vec::new(),
-    }
+/// What a change of configs does to existing records.
+#[derive(Debug, Default)]
+pub struct Impact {
+    /// One for each config that may delete records, and then the counts.
+    pub warnings: Vec<String>,
+    /// Whether it deletes at least one record, or an unknown number.
+    pub deletes_records: bool,
 }
 
-/// [`warnings`], also for the defaults of all brokers.
-pub async fn warnings_in(client: &Client, scope: Scope<'_>, set: &[(String, String)], unset: &[String]) -> Vec<String> {
-    let mut changes = changes(set, unset);
-    changes.retain(|&(key, after)| may_delete_records(key, None, after));
-    if changes.is_empty() {
-        return Vec::new();
+/// The impact of these changes. It reads the current values, so it must precede them. If they cannot be read, it assumes the worst.
+pub async fn impact(client: &Client, scope: Scope<'_>, set: &[(String, String)], unset: &[String]) -> Impact {
+    let (changes, mut impact) = (changes(set, unset), Impact::default());
+    if deletes_backups(client, scope, &changes).await {
+        impact.warnings.push("the change may delete existing backups".to_owned());
+        impact.deletes_records = true;
+    }
+    let risky = Vec::from_iter(changes.iter().filter(|&&(key, after)| may_delete_records(key, None, after)));
+    if risky.is_empty() {
+        return impact;
     }
     let of = match scope {
         Scope::Topic(name) => Resource::Topic(name),
@@ -92,12 +102,52 @@ pub async fn warnings_in(client: &Client, scope: Scope<'_>, set: &[(String, Stri
         Scope::AllBrokers => Resource::Broker(client.nodes().await.unwrap_or_default().first().copied().unwrap_or(-1)),
     };
     let current = settings::describe(client, of).await.unwrap_or_default();
-    let mut warnings = Vec::from_iter(changes.into_iter().filter_map(|(key, after)| warning(&current, key, after)));
-    if !warnings.is_empty() || matches!(scope, Scope::AllBrokers) {
-        let deleted = deleted_records(client, scope, set, unset).await;
-        warnings.extend(deleted.map(|records| format!("the shorter retention will delete {records}")));
+    let mut needs_count = false;
+    for &(key, after) in risky {
+        let warning = warning(&current, key, after);
+        if SAFEGUARDS.contains(&key) {
+            impact.deletes_records |= warning.is_some();
+        } else {
+            needs_count |= warning.is_some() || matches!(scope, Scope::AllBrokers);
+        }
+        impact.warnings.extend(warning);
     }
-    warnings
+    if needs_count {
+        let count = count::count(client, scope, &changes).await;
+        impact.warnings.extend(count.by_retention().map(|it| format!("the shorter retention will delete {it}")));
+        impact.warnings.extend(count.by_other_configs().map(|it| format!("the change may delete {it}")));
+        impact.deletes_records |= !count.is_zero();
+    }
+    impact
+}
+
+/// Brokers delete a backup once it is disabled explicitly: for its topic, or else for all brokers.
+async fn deletes_backups(client: &Client, scope: Scope<'_>, changes: &[Change<'_>]) -> bool {
+    let is_false = |value: &str| value.trim().eq_ignore_ascii_case("false");
+    let (key, topic) = match scope {
+        Scope::Topic(name) => (BACKUP, Some(name)),
+        Scope::AllBrokers => (BACKUP_DEFAULT, None),
+        Scope::Broker(_) => return false,
+    };
+    let is_disabled = match changes.iter().find(|(changed, _)| *changed == key) {
+        Some((_, Some(value))) => is_false(value),
+        Some((_, None)) if topic.is_some() => {
+            client.configs(RESOURCE_BROKER, "", None).await.ok().is_none_or(|defaults| {
+                defaults
+                    .iter()
+                    .any(|it| it.name.as_str() == BACKUP_DEFAULT && it.value.as_deref().is_some_and(is_false))
+            })
+        }
+        _ => false,
+    };
+    if !is_disabled {
+        return false;
+    }
+    let Ok(nodes) = client.nodes().await else { return true };
+    let tiering = tiering::describe(client, &nodes, topic.as_slice()).await;
+    let reported = tiering.reports.values().flat_map(|report| &report.topics);
+    let mut affected = reported.filter(|it| topic.is_none_or(|name| it.name.as_str() == name));
+    !tiering.unknown.is_empty() || affected.any(|it| it.backup_target_ms >= 0 || !it.downloading.is_empty())
 }
 
 /// What a shorter retention by time or size will delete, such as `up to 3 of 5 records, in topic orders`. `None` if these
@@ -108,16 +158,12 @@ pub fn deleted_records<'a>(
     set: &'a [(String, String)],
     unset: &'a [String],
 ) -> BoxFuture<'a, Option<String>> {
-    let mut changes = changes(set, unset);
-    changes.retain(|(key, _)| count::KEYS.contains(&key.trim_start_matches("log.")));
+    let changes = changes(set, unset);
     Box::pin(async move {
-        if changes.is_empty() {
+        if !changes.iter().any(|&(key, after)| may_delete_records(key, None, after)) {
             return None;
         }
-        match count::count(client, scope, &changes).await {
-            Ok(count) => count.map(|count| count.to_string()),
-            Err(error) => Some(format!("an unknown number of records ({error})")),
-        }
+        count::count(client, scope, &changes).await.by_retention()
     })
 }
 

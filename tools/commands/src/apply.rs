@@ -65,7 +65,7 @@ pub struct ApplyArgs {
     #[arg(long, conflicts_with_all = ["dry_run", "update_passwords"])]
     check: bool,
     /// Allow changes that may delete records, such as a shorter retention
-    #[arg(long)]
+    #[arg(short = 'y', long, visible_alias = "yes")]
     allow_record_deletion: bool,
     /// Also set the passwords of existing users, which cannot be compared
     #[arg(long)]

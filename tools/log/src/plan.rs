@@ -151,8 +151,10 @@ fn newest_image(sources: &[Source]) -> Option<&Image> {
 }
 
 /// Adds the retention settings that topics have inherited from Kafka's brokers to their configs. `file` has the static ones.
-pub fn keep_retention(plan: &mut Plan<'_>, sources: &[Source], file: Option<&Settings>) {
-    let Some(image) = newest_image(sources) else { return };
+///
+/// Returns whether a topic may lose records, because what it has inherited is unknown.
+pub fn keep_retention(plan: &mut Plan<'_>, sources: &[Source], file: Option<&Settings>) -> bool {
+    let Some(image) = newest_image(sources) else { return false };
     let mut unknown = Vec::new();
     for topic in plan.topics.iter_mut().filter(|topic| !is_internal(&topic.name)) {
         let nodes: BTreeSet<i64> = topic.partitions.iter().map(|copy| copy.map_or(-1, |copy| copy.node_id)).collect();
@@ -165,7 +167,12 @@ pub fn keep_retention(plan: &mut Plan<'_>, sources: &[Source], file: Option<&Set
                 topic.configs.insert(name, value);
             }
         }
-        if !is_known("retention.ms") && topic.configs.get("cleanup.policy").is_none_or(|it| it.contains("delete")) {
+        let deletes = topic.configs.get("cleanup.policy").is_none_or(|it| it.contains("delete"));
+        // A topic that has inherited the policy `compact` has ignored its retention.
+        let is_limited = ["retention.ms", "retention.bytes"]
+            .iter()
+            .any(|name| topic.configs.get(*name).is_some_and(|it| it.trim() != "-1"));
+        if deletes && (!is_known("retention.ms") || !is_known("cleanup.policy") && is_limited) {
             unknown.push(topic.name.as_str());
         }
     }
@@ -176,6 +183,7 @@ pub fn keep_retention(plan: &mut Plan<'_>, sources: &[Source], file: Option<&Set
             unknown.join(", ")
         ));
     }
+    !unknown.is_empty()
 }
 
 /// Whether a coordinator stores its state in this topic.

@@ -140,6 +140,11 @@ enum ImportError {
     Undecided(String),
     #[error("not confirmed; pass --yes to skip the confirmation")]
     NotConfirmed,
+    #[error(
+        "the new broker may delete records that Kafka kept: pass Kafka's server.properties with --source-config, or \
+         accept that with --yes"
+    )]
+    UnknownRetention,
     #[error("standard output: {0}")]
     Print(#[from] std::io::Error),
 }
@@ -175,6 +180,7 @@ impl ImportError {
             | ImportError::TargetRuns(_)
             | ImportError::NoMetadata(_)
             | ImportError::TopicsExist(_)
+            | ImportError::UnknownRetention
             | ImportError::NotConfirmed => CANNOT,
         }
     }
@@ -199,7 +205,7 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     let wishes = Wishes { patterns: &args.topic, create_missing, unclean, new_id: &new_topic_id };
     let mut plan = plan::plan(&sources, &wishes)?;
     let file = args.source_config.as_deref().map(retention::read_properties).transpose()?;
-    plan::keep_retention(&mut plan, &sources, file.as_ref());
+    let may_lose_records = plan::keep_retention(&mut plan, &sources, file.as_ref());
     leave_out_refused_configs(&mut plan);
     let is_new = target::node_of(&args.data_dir)?.is_none();
     keep_applicable_features(&mut plan, is_new);
@@ -209,7 +215,7 @@ fn import(args: &ImportArgs) -> Result<(), ImportError> {
     if args.dry_run {
         return say(args, "nothing was done (--dry-run)");
     }
-    confirm(args)?;
+    confirm(args, may_lose_records)?;
     let target = Target::open(&args.data_dir, args.node_id, plan.cluster_id.clone())?;
     let bar = progress(plan.topics.iter().map(PlannedTopic::bytes).sum());
     let staged = target.check(&plan.topics).and_then(|()| target.stage(&plan, unclean, now_ms(), &mut |n| bar.inc(n)));
@@ -316,14 +322,15 @@ fn say(args: &ImportArgs, text: &str) -> Result<(), ImportError> {
     Ok(())
 }
 
-fn confirm(args: &ImportArgs) -> Result<(), ImportError> {
+fn confirm(args: &ImportArgs, may_lose_records: bool) -> Result<(), ImportError> {
     if args.yes {
         return Ok(());
     }
     if !std::io::stdin().is_terminal() {
-        return Err(ImportError::NotConfirmed);
+        return Err(if may_lose_records { ImportError::UnknownRetention } else { ImportError::NotConfirmed });
     }
-    let question = format!("import these topics into {}? [y/N] ", args.data_dir.display());
+    let risk = if may_lose_records { ", although the new broker may delete records" } else { "" };
+    let question = format!("import these topics into {}{risk}? [y/N] ", args.data_dir.display());
     if output::ask(&question)? { Ok(()) } else { Err(ImportError::NotConfirmed) }
 }
 

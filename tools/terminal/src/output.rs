@@ -295,6 +295,16 @@ pub fn confirmed_if_interactive(question: &str) -> Result<bool, CliError> {
     if io::stdin().is_terminal() { confirmed(question) } else { Ok(true) }
 }
 
+/// Confirms a change that may delete records, in a command whose other changes need no `--yes`.
+pub fn confirm_deletion(question: &str) -> Result<(), CliError> {
+    // A script that redirects standard error would wait at an invisible prompt.
+    if !(is_interactive() && io::stderr().is_terminal()) {
+        let message = "nothing was changed, because that may delete records: pass --yes to continue";
+        return Err(CliError::Usage(message.to_owned()));
+    }
+    Confirmation { yes: false, dry_run: false }.require(question)
+}
+
 /// Whether a person can respond to a question.
 pub fn is_interactive() -> bool {
     io::stdin().is_terminal()

@@ -134,7 +134,8 @@ fn a_change_that_may_delete_records_needs_its_flag() {
     for (index, config) in ["retention.ms: 30d", "", "cleanup.policy: [compact, delete]"].into_iter().enumerate() {
         let text = with(config) + &topic(&format!("new-{index}"), "");
         assert_has(&apply(&cli, &[], &text).expect(1).err, &["-:1: topic events", "--allow-record-deletion"]);
-        assert_has(&apply(&cli, &["--allow-record-deletion"], &text).expect(0).out, &["applied 2 changes"]);
+        let flag = ["--allow-record-deletion", "--yes", "-y"][index];
+        assert_has(&apply(&cli, &[flag], &text).expect(0).out, &["applied 2 changes"]);
     }
 }
 

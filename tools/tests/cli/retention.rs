@@ -43,11 +43,14 @@ fn a_shorter_retention_is_counted_by_time_and_size() {
     ] {
         assert_deletes(&cli, line, records);
     }
-    cli.line("config set --broker 1 log.retention.ms=1d").expect(0);
+    cli.line("config set --broker 1 log.retention.ms=1d --yes").expect(0);
     assert_deletes(&cli, "config unset --topic own retention.ms", "up to 2 of 4 records");
     assert!(!cli.line("config set --all-brokers log.retention.ms=1h").expect(0).err.contains("will delete"));
     assert!(
-        !cli.line("topic alter own -c cleanup.policy=compact -c retention.ms=1h").expect(0).err.contains("will delete")
+        !cli.line("topic alter own -c cleanup.policy=compact -c retention.ms=1h -y")
+            .expect(0)
+            .err
+            .contains("will delete")
     );
     assert_deletes(&cli, "topic alter own -d cleanup.policy", "up to 4 of 4 records");
 }
@@ -61,19 +64,75 @@ fn a_count_without_permission_is_unknown() {
     assert_deletes(&cli, "topic alter own -c retention.bytes=80", "an unknown number of records in 1 partition (");
     assert_deletes(&cli, "topic alter own -d retention.ms", "an unknown number of records in 2 partitions (");
     assert_deletes(&cli, "topic alter own -c retention.ms=1d", "up to 2 of 4 records");
+    cli.line("topic alter own -c retention.bytes=1GiB").expect(2);
 }
 
 #[test]
-fn only_a_terminal_confirms_a_shorter_retention() {
+fn a_terminal_confirms_a_shorter_retention() {
     let cli = with_old_records(Options::new());
     let has = |value: &str| cli.line("config get --topic own retention.ms").out.contains(value);
     let out = cli.on_terminal("topic alter own -c retention.ms=1d", "n\n").expect(1).out;
     assert!(out.split_once("[y/N]").unwrap().0.contains("up to 2 of 4") && has(" -1"), "{out}");
     cli.on_terminal("config set --topic own retention.ms=1d", "y\n").expect(0);
     assert!(has("(1d)"));
-    for (rest, value) in [("2d", "(2d)"), ("9h --dry-run", "(2d)"), ("8h --yes", "(8h)"), ("7h 2>/dev/null", "(7h)")] {
+    for (rest, value) in [("2d", "(2d)"), ("9h --dry-run", "(2d)"), ("8h --yes", "(8h)")] {
         let out = cli.on_terminal(&format!("topic alter own -c retention.ms={rest}"), "").expect(0).out;
         assert!(!out.contains("[y/N]") && has(value), "{rest}: {out}");
     }
-    assert_eq!(cli.line("topic alter own -c retention.ms=7").expect(0).out, "set retention.ms=7 on topic own\n");
+    let out = cli.on_terminal("topic alter own -c retention.ms=7h 2>/dev/null", "").expect(2).out;
+    assert!(has("(8h)"), "{out}");
+}
+
+#[test]
+fn a_script_needs_yes_for_a_change_that_deletes_records_or_an_unknown_number() {
+    let cli = with_old_records(Options::new());
+    let configs =
+        || ["--topic own", "--topic inherits", "--broker 1"].map(|of| cli.line(&format!("config get {of}")).out);
+    for line in [
+        "topic alter own -c retention.ms=1d",
+        "config set --topic own retention.bytes=80",
+        "config unset --all-brokers log.retention.ms",
+        "config set --broker 1 log.retention.ms=7",
+        "config set --all-brokers log.cleanup.policy=compact",
+        "config set --all-brokers log.cleaner.delete.retention.ms=7",
+        "topic alter own -c delete.retention.ms=1",
+        "config set --all-brokers log.discarded.retention.ms=7",
+    ] {
+        let before = configs();
+        let error = cli.line(line).expect(2).err;
+        assert!(error.contains("pass --yes") && configs() == before, "{line}: {error}");
+        cli.line(&format!("{line} --yes")).expect(0);
+        assert_ne!(configs(), before, "{line}");
+    }
+}
+
+#[test]
+fn ending_a_hold_needs_yes_if_it_keeps_records() {
+    let cli = with_old_records(Options::new());
+    cli.line("topic alter own -c retention.hold.groups=billing,audit").expect(0);
+    cli.line("topic alter own -c retention.hold.groups=billing").expect(0);
+    cli.line("topic alter own -c retention.ms=1d --yes").expect(0);
+    for change in ["-d retention.hold.groups", "-c retention.hold.max.ms=7"] {
+        assert!(cli.line(&format!("topic alter own {change}")).expect(2).err.contains("up to 2 of 4"), "{change}");
+    }
+    cli.line(&format!("config set --all-brokers log.deletion.hold.until.ms={}", now_ms() + 3_600_000)).expect(0);
+    cli.line("config unset --all-brokers log.deletion.hold.until.ms").expect(2);
+}
+
+#[test]
+fn a_change_that_deletes_nothing_needs_no_flag() {
+    let cli = with_old_records(Options::new());
+    cli.line("topic create empty").expect(0);
+    for line in [
+        "topic alter empty -c retention.ms=7",
+        "topic alter empty -c cleanup.policy=compact -c delete.retention.ms=7",
+        "topic alter own -c retention.ms=3d -c retention.bytes=1MiB",
+        "topic alter own -c delete.retention.ms=7 -c retention.hold.max.ms=7",
+        "topic alter own -c remote.backup.enable=false -c remote.storage.enable=false",
+        "topic alter own -d retention.ms -d cleanup.policy",
+        "config set --all-brokers log.retention.ms=3d log.cleaner.delete.retention.ms=7",
+        "config set --all-brokers log.discarded.retention.ms=2d",
+    ] {
+        cli.line(line).expect(0);
+    }
 }

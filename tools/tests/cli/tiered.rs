@@ -132,6 +132,6 @@ fn remote_records_are_counted_for_a_shorter_retention_and_protected() {
         assert!(err.contains(" 2 of 2 records"), "{err}");
     }
     cli.line("topic alter events -c deletion.protection.enable=true").expect(0);
-    let disable = "topic alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true";
+    let disable = "topic alter events -c remote.storage.enable=false -c remote.log.delete.on.disable=true --yes";
     cli.fails(disable, 1, "its remote.storage.enable cannot change");
 }

@@ -652,6 +652,10 @@ fn imported_topics_keep_the_retention_that_they_inherited_in_kafka() {
 
     add_metadata(&source, "kept", 2);
     assert!(plan(&[]).out.contains("inherit their retention from Kafka's server.properties: kept."));
+    let target = scratch.path().join("ours");
+    let error =
+        log(&[Path::new("import"), Path::new("--from"), &source, Path::new("--data-dir"), &target]).expect(2).err;
+    assert!(error.contains("may delete records") && error.contains("--yes") && !target.exists(), "{error}");
     let file = scratch.path().join("server.properties");
     std::fs::write(&file, "log.retention.hours=1000\n").unwrap();
     assert_eq!(configs(&["--source-config", file.to_str().unwrap()])["retention.ms"], "3600000000", "{DATA_LOSS}");

@@ -56,7 +56,7 @@ fn a_drill_serves_everything_and_sends_no_write_whatever_its_operator_does() {
         "{report}"
     );
     assert!(attempt(&drill, &["cluster", "confirm-restore", "--yes"]).expect(1).err.contains("drill"));
-    jackdaw(&drill, &["config", "set", "--all-brokers", "log.deletion.hold.until.ms=0"]);
+    jackdaw(&drill, &["config", "set", "--all-brokers", "log.deletion.hold.until.ms=0", "--yes"]);
     jackdaw(&drill, &["topic", "delete", "orders", "--purge", "--yes"]);
     drill.kill();
     drill.start_again();

@@ -149,7 +149,7 @@ fn a_restored_cluster_deletes_nothing_until_the_restore_is_confirmed() {
     let [.., end] = four_objects(&bucket);
     let before = bucket.objects();
     let (mut new, _dir) = restored(&bucket, options(&bucket).set("remote.log.sweep.grace.ms", 10), "orders");
-    jackdaw(&new, &["topic", "alter", "orders", "--config", "retention.ms=1000"]);
+    jackdaw(&new, &["topic", "alter", "orders", "--config", "retention.ms=1000", "--yes"]);
     assert!(new.stop().success());
     new.start_again();
     let client = &mut new.client();

@@ -90,7 +90,7 @@ fn a_topic_returns_with_its_objects_after_a_sweep_and_a_restart_and_under_anothe
         wait_swept(&bucket, &broker);
         let report = offline(&["log", "verify", "--remote", &bucket.url(), "--format", "json"]);
         assert!(report.contains("orders (deleted)"), "{report}");
-        jackdaw(&broker, &["topic", "undelete", "orders", "--as", "former"]);
+        jackdaw(&broker, &["topic", "undelete", "orders", "--as", "former", "--yes"]);
         assert_eq!(wait_served(&mut broker.client(), "orders"), 20);
         assert_continues(&bucket, broker, "former", 35);
     }
@@ -101,7 +101,7 @@ fn a_topic_whose_log_was_evicted_continues_at_the_end_of_its_objects() {
     for (configs, end) in [(TIERED, 30), (BACKED_UP, 35)] {
         let bucket = Bucket::new();
         let broker = start_with_deleted(&bucket, configs);
-        jackdaw(&broker, &["config", "set", "--all-brokers", NO_SPACE]);
+        jackdaw(&broker, &["config", "set", "--all-brokers", NO_SPACE, "--yes"]);
         until("the eviction", || {
             std::fs::read_dir(broker.data_dir())
                 .unwrap()
@@ -111,7 +111,7 @@ fn a_topic_whose_log_was_evicted_continues_at_the_end_of_its_objects() {
         wait_swept(&bucket, &broker);
         let error = attempt(&broker, &["topic", "undelete", "orders"]).expect(1).err;
         assert!(error.contains(&format!("only its {end} records in the bucket return")), "{error}");
-        jackdaw(&broker, &["topic", "undelete", "orders", "--allow-incomplete"]);
+        jackdaw(&broker, &["topic", "undelete", "orders", "--allow-incomplete", "--yes"]);
         assert_continues(&bucket, broker, "orders", end);
     }
 }
@@ -131,7 +131,7 @@ fn evicted_segments_that_the_bucket_has_are_not_lost() {
         assert!(!evicted.is_empty());
         evicted.iter().try_for_each(std::fs::remove_file).unwrap();
         broker.start_again();
-        jackdaw(&broker, &["topic", "undelete", "orders"]);
+        jackdaw(&broker, &["topic", "undelete", "orders", "--yes"]);
         broker.kill();
         broker.start_again();
         assert_continues(&bucket, broker, "orders", 35);
@@ -148,7 +148,7 @@ fn followers_of_an_undeleted_topic_serve_both_tiers() {
     wait_local_start(&mut cluster.client(first), "orders", 0, 20);
     cluster.stop(first);
     cluster.jackdaw(&["topic", "delete", "orders", "--yes"]);
-    cluster.jackdaw(&["topic", "undelete", "orders", "--as", "former"]);
+    cluster.jackdaw(&["topic", "undelete", "orders", "--as", "former", "--yes"]);
     let client = &mut cluster.client(cluster.leader("former", 0));
     fill(client, "former", 0, 35..55);
     wait_tiered(client, "former", 0, 40);
@@ -168,7 +168,7 @@ fn the_objects_are_deleted_when_the_topic_expires() {
         let (broker, topics) = (start_with_deleted(&bucket, configs), bucket.cluster_dir().join("topics"));
         wait_swept(&bucket, &broker);
         assert!(has_objects(&bucket, &topics), "{DATA_LOSS}");
-        jackdaw(&broker, &["config", "set", "--all-brokers", "log.discarded.retention.ms=1"]);
+        jackdaw(&broker, &["config", "set", "--all-brokers", "log.discarded.retention.ms=1", "--yes"]);
         until("the objects to be deleted", || (!has_objects(&bucket, &topics)).then_some(()));
     }
 }
@@ -185,7 +185,7 @@ fn a_restore_names_the_deleted_topics_that_it_omits_and_keeps_undeletion_enabled
     let (new, _dir) = restored(&bucket, options(&bucket), "other");
     attempt(&new, &["topic", "undelete", "orders"]).expect(1);
     requests::delete_topic(&mut new.client(), "other");
-    jackdaw(&new, &["topic", "undelete", "other"]);
+    jackdaw(&new, &["topic", "undelete", "other", "--yes"]);
     wait_served(&mut new.client(), "other");
     assert_history(&mut new.client(), "other", 0, 0..20);
 }

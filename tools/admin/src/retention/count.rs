@@ -2,33 +2,46 @@
 //!
 //! The count by time is an upper bound: it counts offsets, and retention deletes only whole segments. The count by size is an
 //! estimate from the average size of a record, because no request maps a size to an offset.
+//! No request shows what compaction or the end of tiering deletes, so that count is unknown unless a partition is empty.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use futures_util::future::join_all;
 use jackdaw_client::configs::{describe_request, described};
-use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, RESOURCE_BROKER, human};
+use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, RESOURCE_BROKER, human, pattern};
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult as Config;
 
-use super::{Change, Scope, limit};
+use super::{Change, Scope, limit, may_delete_records};
 use crate::offsets::{self, Key, Lookups, Topics};
 use crate::survey::Survey;
 use crate::{disks, settings, tiering};
 
-/// The topic configs that decide the count. Their defaults have the prefix `log.`.
-pub(super) const KEYS: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];
+const POLICY: &str = "cleanup.policy";
 const TIERED: &str = "remote.storage.enable";
-const BROKER_KEYS: [&str; 5] =
-    ["log.cleanup.policy", "log.retention.ms", "log.retention.minutes", "log.retention.hours", "log.retention.bytes"];
+const LIMITS: [&str; 3] = [POLICY, "retention.ms", "retention.bytes"];
+const HOLD_GROUPS: &str = "retention.hold.groups";
+const HOLD: [&str; 3] = [HOLD_GROUPS, "retention.hold.max.ms", "retention.hold.max.bytes"];
+const COMPACTION: [&str; 3] = ["delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms"];
+const BROKER_KEYS: [&str; 8] = [
+    "log.cleanup.policy",
+    "log.retention.ms",
+    "log.retention.minutes",
+    "log.retention.hours",
+    "log.retention.bytes",
+    "log.cleaner.delete.retention.ms",
+    "log.cleaner.min.compaction.lag.ms",
+    "log.cleaner.max.compaction.lag.ms",
+];
 /// The codes of config sources. A lower one overrides a higher one.
 const SOURCE_TOPIC: i8 = 1;
 const SOURCE_BROKER: i8 = 2;
 const SOURCE_ALL_BROKERS: i8 = 3;
 
-/// The totals of the partitions whose retention becomes shorter.
+/// The totals of the partitions that a change affects.
 #[derive(Debug, Default)]
 pub(super) struct Count {
+    /// Whether the retention of any partition becomes shorter.
+    is_shortened: bool,
     past: u64,
     records: u64,
     /// The topics that have records past the retention.
@@ -37,6 +50,10 @@ pub(super) struct Count {
     unknown_partitions: usize,
     /// Why the first of those is unknown.
     reason: Option<String>,
+    /// Why not even the topics are known.
+    error: Option<ClientError>,
+    /// The topics with records that compaction or the end of tiering may delete.
+    uncounted_topics: BTreeSet<String>,
 }
 
 /// `u64::MAX` is no limit.
@@ -44,6 +61,17 @@ pub(super) struct Count {
 struct Limits {
     ms: u64,
     bytes: u64,
+}
+
+const UNLIMITED: Limits = Limits { ms: u64::MAX, bytes: u64::MAX };
+
+/// The configs of a topic on one broker, with changes applied.
+#[derive(Clone, Copy)]
+struct Configs<'a> {
+    topic: &'a [Config],
+    broker: &'a [Config],
+    scope: Scope<'a>,
+    changes: &'a [Change<'a>],
 }
 
 /// A partition whose retention becomes shorter, with each limit that does.
@@ -55,19 +83,19 @@ struct Shortened {
     keeps_bytes: Option<u64>,
 }
 
-/// `None` if the retention of no partition becomes shorter.
-pub(super) async fn count(
-    client: &Client,
-    scope: Scope<'_>,
-    changes: &[Change<'_>],
-) -> Result<Option<Count>, ClientError> {
+pub(super) async fn count(client: &Client, scope: Scope<'_>, changes: &[Change<'_>]) -> Count {
+    try_count(client, scope, changes).await.unwrap_or_else(|error| Count { error: Some(error), ..Count::default() })
+}
+
+async fn try_count(client: &Client, scope: Scope<'_>, changes: &[Change<'_>]) -> Result<Count, ClientError> {
     let topics = match scope {
         Scope::Topic(name) => Topics::from([(name.to_owned(), client.topic(name).await?)]),
         _ => client.topics().await?,
     };
     let (survey, mut count) = (Survey::new(client), Count::default());
     let names = Vec::from_iter(topics.keys().map(String::as_str));
-    let configs = settings::described_topics(&survey, &names, &[&KEYS[..], &[TIERED]].concat()).await;
+    let configs =
+        settings::described_topics(&survey, &names, &[&LIMITS[..], &HOLD, &COMPACTION, &[TIERED]].concat()).await;
     let brokers = match scope {
         Scope::Topic(_) if changes.iter().all(|(_, value)| value.is_some()) => Vec::new(),
         Scope::Broker(id) => vec![id],
@@ -75,7 +103,7 @@ pub(super) async fn count(
     };
     let defaults = join_all(brokers.into_iter().map(|id| describe_broker(&survey, id))).await;
     let defaults = BTreeMap::from_iter(defaults.into_iter().flatten());
-    let (now_ms, mut shortened) = (human::now_ms(), Vec::new());
+    let (now_ms, mut shortened, mut uncounted) = (human::now_ms(), Vec::new(), Vec::new());
     for (name, topic) in &topics {
         let own = configs.get(name).map_or(&[][..], Vec::as_slice);
         for (&index, partition) in &topic.partitions {
@@ -85,7 +113,12 @@ pub(super) async fn count(
                 _ => partition.leader,
             };
             let broker = defaults.get(&broker).map_or(&[][..], Vec::as_slice);
-            match limits(own, broker, scope, &[]).zip(limits(own, broker, scope, changes)) {
+            let before = Configs { topic: own, broker, scope, changes: &[] };
+            let after = Configs { changes, ..before };
+            uncounted.extend(deletes_uncounted(before, after).then(|| (name.clone(), index)));
+            // A hold may have kept any of the records that are past the retention.
+            let old = if shortens_hold(before, after) { Some(UNLIMITED) } else { before.limits() };
+            match old.zip(after.limits()) {
                 Some((old, new)) if new.ms < old.ms || new.bytes < old.bytes => shortened.push(Shortened {
                     key: (name.clone(), index),
                     leader: partition.leader,
@@ -98,9 +131,10 @@ pub(super) async fn count(
             }
         }
     }
-    measure(&survey, &topics, &shortened, &mut count).await;
+    measure(&survey, &topics, &shortened, &uncounted, &mut count).await;
     count.reason = survey.take_unknown().into_iter().next().map(|unknown| unknown.reason);
-    Ok((!shortened.is_empty() || count.unknown_partitions > 0).then_some(count))
+    count.is_shortened = !shortened.is_empty();
+    Ok(count)
 }
 
 async fn describe_broker(survey: &Survey<'_>, id: i32) -> Option<(i32, Vec<Config>)> {
@@ -114,41 +148,79 @@ fn find<'a>(configs: &'a [Config], key: &str) -> Option<&'a Config> {
     configs.iter().find(|config| config.name.as_str() == key)
 }
 
-/// The limits of a topic on one broker after the changes; none if a config is unknown.
-fn limits(topic: &[Config], broker: &[Config], scope: Scope<'_>, changes: &[Change<'_>]) -> Option<Limits> {
-    let change = |key: &str| changes.iter().find(|(changed, _)| *changed == key).map(|(_, value)| *value);
-    let default = |key: &str| {
-        let synonyms = find(broker, key)?.synonyms.iter().filter(|it| it.name.as_str() == key);
+impl Configs<'_> {
+    fn change(&self, key: &str) -> Option<Option<&str>> {
+        self.changes.iter().find(|(changed, _)| *changed == key).map(|(_, value)| *value)
+    }
+
+    fn broker_value(&self, key: &str) -> Option<String> {
+        let synonyms = find(self.broker, key)?.synonyms.iter().filter(|it| it.name.as_str() == key);
         let mut layers = BTreeMap::from_iter(synonyms.map(|it| (it.source, it.value.as_deref())));
-        let source = if matches!(scope, Scope::AllBrokers) { SOURCE_ALL_BROKERS } else { SOURCE_BROKER };
-        layers.extend(change(key).map(|value| (source, value)));
+        let source = if matches!(self.scope, Scope::AllBrokers) { SOURCE_ALL_BROKERS } else { SOURCE_BROKER };
+        layers.extend(self.change(key).map(|value| (source, value)));
         layers.into_values().flatten().next().map(str::to_owned)
-    };
-    let in_ms = |key: &str, unit: i64| Some(default(key)?.trim().parse::<i64>().ok()?.saturating_mul(unit).to_string());
-    let [policy, ms, bytes] = KEYS.map(|key| {
-        let current = find(topic, key)?;
-        match change(key) {
-            Some(Some(value)) => Some(value.to_owned()),
-            None if current.config_source == SOURCE_TOPIC || matches!(scope, Scope::Topic(_)) => {
-                current.value.as_deref().map(str::to_owned)
-            }
-            _ if key == "retention.ms" => default("log.retention.ms")
+    }
+
+    /// The effective value of a topic config; none if it is unknown.
+    fn value(&self, key: &str) -> Option<String> {
+        let in_ms = |key: &str, unit: i64| {
+            Some(self.broker_value(key)?.trim().parse::<i64>().ok()?.saturating_mul(unit).to_string())
+        };
+        let current = find(self.topic, key)?;
+        let (is_override, is_topic_scope) =
+            (current.config_source == SOURCE_TOPIC, matches!(self.scope, Scope::Topic(_)));
+        let is_inherited = match self.change(key) {
+            Some(Some(value)) => return Some(value.to_owned()),
+            Some(None) => is_override,
+            None => !is_override && !is_topic_scope,
+        };
+        match key {
+            _ if !is_inherited => current.value.as_deref().map(str::to_owned),
+            "retention.ms" => self
+                .broker_value("log.retention.ms")
                 .or_else(|| in_ms("log.retention.minutes", 60_000))
                 .or_else(|| in_ms("log.retention.hours", 3_600_000)),
-            _ => default(&format!("log.{key}")),
+            _ if COMPACTION.contains(&key) => self.broker_value(&format!("log.cleaner.{key}")),
+            _ => self.broker_value(&format!("log.{key}")),
         }
-    });
-    if !policy?.split(',').any(|it| it.trim() == "delete") {
-        return Some(Limits { ms: u64::MAX, bytes: u64::MAX });
     }
-    Some(Limits { ms: limit(&ms?), bytes: limit(&bytes?) })
+
+    fn has_policy(&self, policy: &str) -> Option<bool> {
+        Some(self.value(POLICY)?.split(',').any(|it| it.trim() == policy))
+    }
+
+    /// None if a config is unknown.
+    fn limits(&self) -> Option<Limits> {
+        if !self.has_policy("delete")? {
+            return Some(UNLIMITED);
+        }
+        Some(Limits { ms: limit(&self.value("retention.ms")?), bytes: limit(&self.value("retention.bytes")?) })
+    }
 }
 
-async fn measure(survey: &Survey<'_>, topics: &Topics, shortened: &[Shortened], count: &mut Count) {
+fn keeps_less(key: &str, before: Configs<'_>, after: Configs<'_>) -> bool {
+    let (before, after) = (before.value(key), after.value(key));
+    before != after && may_delete_records(key, before.as_deref(), after.as_deref())
+}
+
+fn shortens_hold(before: Configs<'_>, after: Configs<'_>) -> bool {
+    let has_hold = before.value(HOLD_GROUPS).is_some_and(|groups| !groups.trim().is_empty());
+    has_hold && HOLD.iter().any(|key| keeps_less(key, before, after))
+}
+
+/// Whether compaction begins or keeps less, or tiering ends.
+fn deletes_uncounted(before: Configs<'_>, after: Configs<'_>) -> bool {
+    let compacts_more = after.has_policy("compact") == Some(true)
+        && (before.has_policy("compact") != Some(true) || COMPACTION.iter().any(|key| keeps_less(key, before, after)));
+    compacts_more || keeps_less(TIERED, before, after)
+}
+
+async fn measure(survey: &Survey<'_>, topics: &Topics, shortened: &[Shortened], uncounted: &[Key], count: &mut Count) {
     let mut lookups = Lookups::new();
     for it in shortened {
         lookups.extend([EARLIEST, LATEST].into_iter().chain(it.keeps_since_ms).map(|time| (it.key.clone(), time)));
     }
+    lookups.extend(uncounted.iter().flat_map(|key| [EARLIEST, LATEST].map(|time| (key.clone(), time))));
     let [local, tiered] = [false, true].map(|is_tiered| {
         let sized =
             shortened.iter().filter(|it| it.keeps_bytes.is_some() && it.is_tiered == is_tiered && it.leader >= 0);
@@ -171,6 +243,12 @@ async fn measure(survey: &Survey<'_>, topics: &Topics, shortened: &[Shortened], 
         };
         if count.add(it, |time| Some(listed.found.get(&(it.key.clone(), time))?.offset), bytes).is_none() {
             count.unknown_partitions += 1;
+        }
+    }
+    for key in uncounted {
+        let [start, end] = [EARLIEST, LATEST].map(|time| listed.found.get(&(key.clone(), time)).map(|it| it.offset));
+        if start.is_none() || start != end {
+            count.uncounted_topics.insert(key.0.clone());
         }
     }
 }
@@ -198,25 +276,40 @@ impl Count {
         self.topics.extend((past > 0).then(|| partition.key.0.clone()));
         Some(())
     }
-}
 
-impl fmt::Display for Count {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Whether the change is known to delete no record.
+    pub(super) fn is_zero(&self) -> bool {
+        self.past == 0 && self.unknown_partitions == 0 && self.error.is_none() && self.uncounted_topics.is_empty()
+    }
+
+    /// What the shorter retention deletes; none if that of no partition becomes shorter.
+    pub(super) fn by_retention(&self) -> Option<String> {
+        if let Some(error) = &self.error {
+            return Some(format!("an unknown number of records ({error})"));
+        }
         let Count { past, records, unknown_partitions: unknown, .. } = *self;
+        let mut parts = Vec::new();
         if let Some(first) = self.topics.first() {
             let bound = if self.is_estimate { "about" } else { "up to" };
-            write!(out, "{bound} {past} of {records} records, in topic {first}")?;
-            if self.topics.len() > 1 {
-                write!(out, " and {} more", self.topics.len() - 1)?;
-            }
-        } else if unknown == 0 {
-            write!(out, "no records now")?;
+            let more =
+                if self.topics.len() > 1 { format!(" and {} more", self.topics.len() - 1) } else { String::new() };
+            parts.push(format!("{bound} {past} of {records} records, in topic {first}{more}"));
         }
         if unknown > 0 {
-            let (and, plural) = (if past > 0 { ", and " } else { "" }, if unknown == 1 { "" } else { "s" });
+            let plural = if unknown == 1 { "" } else { "s" };
             let reason = self.reason.as_deref().unwrap_or("no leader has reported them");
-            write!(out, "{and}an unknown number of records in {unknown} partition{plural} ({reason})")?;
+            parts.push(format!("an unknown number of records in {unknown} partition{plural} ({reason})"));
         }
-        Ok(())
+        if parts.is_empty() {
+            self.is_shortened.then(|| "no records now".to_owned())
+        } else {
+            Some(parts.join(", and "))
+        }
+    }
+
+    /// What compaction or the end of tiering may delete, if anything.
+    pub(super) fn by_other_configs(&self) -> Option<String> {
+        let topics = Vec::from_iter(self.uncounted_topics.iter().map(String::as_str));
+        (!topics.is_empty()).then(|| format!("an unknown number of records in {}", pattern::some(&topics)))
     }
 }

@@ -1,9 +1,7 @@
 //! `jackdaw config set` and `jackdaw config unset`.
 
-use std::io::{self, IsTerminal};
-
 use clap::Args;
-use jackdaw_admin::retention::{self, Scope};
+use jackdaw_admin::retention::{self, Impact, Scope};
 use jackdaw_client::{
     Client, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_GROUP, RESOURCE_TOPIC, human, resource_name,
 };
@@ -39,7 +37,7 @@ pub(crate) struct Mode {
     /// Only validate the request
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask on a terminal before a change that may delete records
+    /// Confirm a change that deletes records, or an unknown number of them
     #[arg(short, long)]
     yes: bool,
 }
@@ -76,7 +74,7 @@ impl Resource {
     }
 }
 
-/// Alters configs, and warns on standard error of the changes that may delete records. A terminal confirms those first.
+/// Alters configs, and warns on standard error of the changes that may delete records. One that does needs a confirmation.
 pub(crate) async fn apply(
     client: &Client,
     (kind, name): (i8, &str),
@@ -89,21 +87,17 @@ pub(crate) async fn apply(
         RESOURCE_BROKER => Some(name.parse().map_or(Scope::AllBrokers, Scope::Broker)),
         _ => None,
     };
-    let warnings = match scope {
-        Some(scope) => retention::warnings_in(client, scope, set, unset).await,
-        None => Vec::new(),
+    let impact = match scope {
+        Some(scope) => retention::impact(client, scope, set, unset).await,
+        None => Impact::default(),
     };
-    // A script that redirects standard error would wait at an invisible prompt.
-    let is_terminal = output::is_interactive() && io::stderr().is_terminal();
-    let prompts = is_terminal && !warnings.is_empty() && !mode.yes && !mode.dry_run;
-    client.alter_configs((kind, name), set, unset, mode.dry_run || prompts).await?;
-    for warning in warnings {
+    let needs_confirmation = impact.deletes_records && !mode.yes && !mode.dry_run;
+    client.alter_configs((kind, name), set, unset, mode.dry_run || needs_confirmation).await?;
+    for warning in impact.warnings {
         output::complain(&format!("warning: {}: {warning}", resource_name(kind, name)));
     }
-    if prompts {
-        if !output::confirmed("Apply the change? [y/N] ")? {
-            return Err(CliError::Failed("nothing was changed".to_owned()));
-        }
+    if needs_confirmation {
+        output::confirm_deletion("Apply the change?")?;
         client.alter_configs((kind, name), set, unset, false).await?;
     }
     Ok(())

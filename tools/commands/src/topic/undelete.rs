@@ -32,6 +32,9 @@ pub(super) struct UndeleteArgs {
     /// Only validate the request
     #[arg(long)]
     dry_run: bool,
+    /// Bring it back even if retention may then delete records
+    #[arg(short, long)]
+    yes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -90,22 +93,18 @@ pub(super) async fn undelete(client: &Client, args: &UndeleteArgs, report: &mut 
             topic.partitions
         )));
     }
-    match deleted_topics::undelete(client, &topic, name, args.dry_run).await {
-        Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => {
-            return Err(CliError::Failed(format!(
-                "another topic is named {name}: choose a free name with --as NEW; or stop its clients, save its records, \
-                 delete it too, and run `jackdaw topic undelete {}`",
-                escape::last_argument(&topic.id)
-            )));
-        }
-        result => result?,
-    }
-    if topic.is_past_retention {
+    let needs_confirmation = topic.may_be_past_retention && !args.yes && !args.dry_run;
+    send(client, &topic, name, args.dry_run || needs_confirmation).await?;
+    if topic.may_be_past_retention {
         output::complain(&format_args!(
-            "warning: topic {former} has records that are past its retention.ms, and the next retention check may delete \
+            "warning: topic {former} may have records that are past its retention.ms, and the next retention check may delete \
              them; to keep them, run `jackdaw topic alter --config retention.ms=-1 {}` right after the undeletion",
             escape::last_argument(name)
         ));
+    }
+    if needs_confirmation {
+        output::confirm_deletion("Undelete the topic?")?;
+        send(client, &topic, name, false).await?;
     }
     let result = if args.dry_run { "would undelete" } else { "undeleted" };
     let renamed = if name == former { String::new() } else { format!(" as {name}") };
@@ -113,6 +112,17 @@ pub(super) async fn undelete(client: &Client, args: &UndeleteArgs, report: &mut 
         json!({"topic": name, "former_name": former, "id": topic.id, "incomplete": topic.incomplete, "result": result});
     report.done(format!("{result} topic {former}{renamed}"), entry)?;
     if args.dry_run { Ok(()) } else { await_leaders(client, name, topic.partitions).await }
+}
+
+async fn send(client: &Client, topic: &DeletedTopic, name: &str, validate_only: bool) -> Result<(), CliError> {
+    match deleted_topics::undelete(client, topic, name, validate_only).await {
+        Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => Err(CliError::Failed(format!(
+            "another topic is named {name}: choose a free name with --as NEW; or stop its clients, save its records, \
+             delete it too, and run `jackdaw topic undelete {}`",
+            escape::last_argument(&topic.id)
+        ))),
+        result => Ok(result?),
+    }
 }
 
 async fn find(client: &Client, given: &str) -> Result<DeletedTopic, CliError> {

@@ -83,9 +83,9 @@ pub(super) async fn undelete(change: &mut Change) -> Applied {
         ));
         effect.name_to_confirm = Some(name.clone());
     }
-    if topic.is_past_retention {
+    if topic.may_be_past_retention {
         effect.warnings.push(
-            "The topic has records that are past its retention.ms, and the next retention check may delete them. To keep \
+            "The topic may have records that are past its retention.ms, and the next retention check may delete them. To keep \
              them, raise that setting right after the undeletion."
                 .to_owned(),
         );

@@ -85,10 +85,9 @@ fn a_restore_is_not_confirmed_while_a_download_fails() {
     let findings = run(&new, &["doctor", "--json"]).out;
     assert!(findings.contains("backup-download-failing") && !findings.contains("tiering-checkpoint-failing"));
 
-    assert!(
-        jackdaw(&new, &["topic", "alter", "orders", "-c", "remote.backup.enable=false"])
-            .contains("deletes any backups")
-    );
+    let disable = ["topic", "alter", "orders", "-c", "remote.backup.enable=false"];
+    assert!(run(&new, &disable).expect(2).err.contains("may delete existing backups"));
+    assert!(jackdaw(&new, &[&disable[..], &["--yes"]].concat()).contains("deletes any backups"));
     wait_served(&mut new.client(), "orders");
     confirm().expect(0);
 }

@@ -34,7 +34,7 @@ pub(super) fn disable(trial: &mut Trial, step: &Step) -> Outcome {
         |it: &Value| Some((it["end_offset"].as_i64()? - kept).max(it["tiered"]["local_start_offset"].as_i64()?));
     let starts: Option<Vec<i64>> = items(&described["partitions"]).iter().map(first_kept).collect();
     let Some(starts) = starts else { return Ok(()) };
-    let line = format!("topic alter {ORDERS} -c remote.storage.enable=false -c remote.log.delete.on.disable=true");
+    let line = format!("topic alter {ORDERS} -c remote.storage.enable=false -c remote.log.delete.on.disable=true -y");
     // After another failure, the change may have been applied.
     if !trial.perform(site, step, &line)?.stderr.contains("could lose local records") {
         trial

@@ -234,7 +234,7 @@ pub(super) fn export_and_import(trial: &mut Trial, step: &Step) -> Outcome {
     trial.checkpoints[site] = Checkpoints::Unknown;
     trial.start(site)?;
     trial.prepare(site)?;
-    let compact = format!("topic alter {STATE} -c cleanup.policy=compact -c segment.ms=100");
+    let compact = format!("topic alter {STATE} -c cleanup.policy=compact -c segment.ms=100 -y");
     trial.perform(site, &Action::ExportImport.into(), &compact).map(drop)
 }
 

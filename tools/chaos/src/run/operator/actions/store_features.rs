@@ -16,7 +16,7 @@ const FAULTS: [Fault; 6] =
 pub(super) fn switch_diskless(trial: &mut Trial, step: &Step) -> Outcome {
     let (site, is_enabled) = (trial.active, step.action == Action::DisklessOn);
     for topic in [ORDERS, STATE] {
-        trial.perform(site, step, &format!("topic alter {topic} -c diskless.enable={is_enabled}"))?;
+        trial.perform(site, step, &format!("topic alter {topic} -c diskless.enable={is_enabled} -y"))?;
     }
     let must_upload = is_enabled && trial.is_strict;
     if must_upload && !until(PATIENCE, || trial.produce(site, -1).and_then(|()| Ok(diskless_objects(trial)? > 0)))? {
@@ -33,7 +33,7 @@ fn diskless_objects(trial: &Trial) -> Outcome<usize> {
 pub(super) fn switch_backups(trial: &mut Trial, step: &Step) -> Outcome {
     let is_enabled = step.action == Action::RemoteBackupOn;
     trial.may_back_up |= is_enabled;
-    let line = format!("config set --all-brokers log.remote.backup.enable={is_enabled}");
+    let line = format!("config set --all-brokers log.remote.backup.enable={is_enabled} -y");
     trial.perform(trial.active, step, &line).map(drop)
 }
 
@@ -72,7 +72,7 @@ pub(super) fn check_orphans(trial: &mut Trial) -> Outcome {
     trial.strays.clear();
     trial.run(trial.active, "cluster confirm-restore --yes")?;
     // This purges the deleted topics.
-    trial.run(trial.active, "config set --all-brokers log.discarded.retention.ms=0")?;
+    trial.run(trial.active, "config set --all-brokers log.discarded.retention.ms=0 -y")?;
     let cluster = &trial.clusters[trial.active];
     let (url, id, config) = (trial.store.config().url, cluster.id()?, cluster.configure(0)?);
     let verify = format!("log verify --remote {url} --cluster-id={id} --config {config} --no-records --format json");

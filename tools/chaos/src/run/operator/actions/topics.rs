@@ -44,7 +44,7 @@ pub(super) fn trim(trial: &mut Trial, step: &Step) -> Outcome {
 }
 
 pub(super) fn expire(trial: &mut Trial, step: &Step) -> Outcome {
-    let line = format!("topic alter {ORDERS} -c retention.ms={}", 12 * HOUR_MS);
+    let line = format!("topic alter {ORDERS} -c retention.ms={} -y", 12 * HOUR_MS);
     let altered = trial.perform(trial.site(step), step, &line)?;
     if ["POLICY_VIOLATION", "UNKNOWN_TOPIC"].into_iter().any(|code| altered.stderr.contains(code)) {
         return Ok(());
@@ -57,7 +57,7 @@ pub(super) fn expire(trial: &mut Trial, step: &Step) -> Outcome {
 }
 
 pub(super) fn compact(trial: &mut Trial, step: &Step) -> Outcome {
-    let line = format!("topic alter {STATE} -c delete.retention.ms=1000 -c min.cleanable.dirty.ratio=0.0001");
+    let line = format!("topic alter {STATE} -c delete.retention.ms=1000 -c min.cleanable.dirty.ratio=0.0001 -y");
     trial.perform(trial.active, step, &line).map(drop)
 }
 

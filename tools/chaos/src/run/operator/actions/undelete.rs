@@ -13,9 +13,9 @@ const OTHER_NAME: &str = "undeleted";
 
 pub(super) fn run(trial: &mut Trial, step: &Step) -> Outcome {
     let (site, topic) = (trial.active, if step.has(Modifier::Compacted) { STATE } else { ORDERS });
-    // An older binary has no such command, and a mirror would copy the topic again.
+    // An older binary lacks the command or its flag, and a mirror would copy the topic again.
     if !trial.is_intact(site)
-        || !trial.shell.run("topic undelete -h")?.is_ok
+        || !trial.shell.run("topic undelete -y -h")?.is_ok
         || trial.run(site, "mirror describe other --json")?.json().is_object()
     {
         return Ok(());
@@ -58,7 +58,7 @@ fn delete(trial: &Trial, topic: &str) -> Outcome {
 
 /// A stopped broker may have the only complete copy, so the command has to succeed only once all brokers run.
 fn undelete(trial: &mut Trial, step: &Step, id: &str, name: &str) -> Outcome {
-    let (site, line) = (trial.active, format!("topic undelete {id} --as {name}"));
+    let (site, line) = (trial.active, format!("topic undelete {id} --as {name} -y"));
     let mut output = trial.perform(site, step, &line)?;
     if output.is_ok && name == ORDERS {
         trial.produce(site, -1)?;
