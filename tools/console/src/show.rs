@@ -5,6 +5,7 @@ use std::fmt::Write;
 use jackdaw_client::escape::abbreviate;
 use jackdaw_client::human;
 use jackdaw_security::text::{escape, needs_escape};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 const UNKNOWN: &str = "–";
 
@@ -132,15 +133,8 @@ impl Text for str {
     }
 
     fn url(&self) -> String {
-        let mut encoded = String::with_capacity(self.len());
-        for byte in self.bytes() {
-            if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
-                encoded.push(char::from(byte));
-            } else {
-                let _ = write!(encoded, "%{byte:02X}");
-            }
-        }
-        encoded
+        const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+        utf8_percent_encode(self, ENCODED).to_string()
     }
 
     fn editable(&self) -> String {
