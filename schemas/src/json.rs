@@ -48,7 +48,7 @@ impl Schema {
         let root = value::parse(text.as_bytes(), &mut values).map_err(|it| unparsable("the schema", &it))?;
         let mut documents = Vec::new();
         for Dependency { name, text } in dependencies {
-            let document = value::parse(text.trim_start_matches('\u{feff}').as_bytes(), &mut values)
+            let document = value::parse(text.as_bytes(), &mut values)
                 .map_err(|it| unparsable(&format!("the reference {}", excerpt(name)), &it))?;
             documents.push((*name, document));
         }

@@ -166,7 +166,7 @@ impl Schema {
 }
 
 pub(crate) fn imports(text: &str) -> Result<Vec<String>, Error> {
-    let source = source::Source::read(text, &mut limits::Limits::default())?;
+    let source = source::Source::read(crate::schema::without_bom(text), &mut limits::Limits::default())?;
     Ok(source.header.dependency.into_iter().filter(|name| !is_built_in(name)).collect())
 }
 

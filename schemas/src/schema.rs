@@ -97,7 +97,9 @@ impl Schema {
         if let Some((size, max, unit)) = sizes.into_iter().find(|(size, max, _)| size > max) {
             return Err(Error::invalid(format!("the schema has {size} {unit}, and the limit is {max}")));
         }
-        let text = text.trim_start_matches('\u{feff}');
+        let text = without_bom(text);
+        let dependencies =
+            &Vec::from_iter(dependencies.iter().map(|it| Dependency { text: without_bom(it.text), ..*it }));
         Ok(Schema(match format {
             Format::Avro => Parsed::Avro(Box::new(avro::Schema::parse(text, dependencies)?)),
             Format::Json => {
@@ -253,4 +255,9 @@ impl Schema {
 /// The files that a `.proto` text imports, except those that need no reference.
 pub fn protobuf_imports(text: &str) -> Result<Vec<String>, Error> {
     protobuf::imports(text)
+}
+
+/// A client that has read a file without removing its byte order mark sends that as part of the text.
+pub(crate) fn without_bom(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}')
 }

@@ -5,6 +5,7 @@
 //! - [`sasl`]: the SASL mechanisms.
 //! - [`tls`]: keys, certificates and TLS configurations.
 //! - [`client`]: a client's security settings.
+//! - [`encoding`]: decodes text files.
 //! - [`properties`]: Java properties files.
 //! - [`providers`]: references to variables and files in the values of settings.
 //! - [`text`]: escapes text from clients before it is shown to operators.
@@ -13,6 +14,7 @@
 
 pub mod acl;
 pub mod client;
+pub mod encoding;
 pub mod principal;
 pub mod properties;
 pub mod providers;

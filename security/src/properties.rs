@@ -1,7 +1,9 @@
 //! Properties files, as `java.util.Properties` reads them: each file that Kafka's own reader takes is taken, and means
 //! the same.
 //!
-//! One thing is different. Java takes every file for Latin-1, which garbles what editors save today: see [`decode`].
+//! One thing is different. Java takes every file for Latin-1, which garbles what editors save today; here it is UTF-8 or UTF-16.
+
+use crate::encoding::{Decoded, Undecodable};
 
 /// One setting, and the line that it begins in, counted from 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -11,49 +13,38 @@ pub struct Pair {
     pub value: String,
 }
 
-/// Why a file cannot be read. Java refuses the same.
+/// Why a file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     #[error("line {line}: \\u must be followed by four hexadecimal digits; a backslash itself is written \\\\")]
     Escape { line: usize },
     #[error("it contains NUL characters, as UTF-16 without a byte order mark does; save it as UTF-8")]
     Binary,
+    #[error(transparent)]
+    Undecodable(Undecodable),
 }
 
 /// What stands between words; a line may begin with it.
 const BLANKS: [char; 3] = [' ', '\t', '\x0c'];
 
-/// The text of a file: UTF-16 where a byte order mark says so, else UTF-8 where it is that, else Latin-1.
-pub fn decode(bytes: &[u8]) -> String {
-    let utf_16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect();
-        String::from_utf16_lossy(&units)
-    };
-    match bytes {
-        [0xFF, 0xFE, rest @ ..] => utf_16(rest, u16::from_le_bytes),
-        [0xFE, 0xFF, rest @ ..] => utf_16(rest, u16::from_be_bytes),
-        _ => {
-            let bytes = bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(bytes);
-            let latin_1 = || bytes.iter().copied().map(char::from).collect();
-            std::str::from_utf8(bytes).map_or_else(|_| latin_1(), str::to_owned)
-        }
-    }
-}
-
 /// The settings of a file, in their order.
 ///
 /// # Errors
-/// The first line that Java would refuse.
-pub fn parse(text: &str) -> Result<Vec<Pair>, Malformed> {
-    if text.contains('\0') {
+/// The first line that Java would reject, or that cannot be decoded and is not a comment.
+pub fn parse(bytes: &[u8]) -> Result<Vec<Pair>, Malformed> {
+    let file = Decoded::new(bytes);
+    if file.text.contains('\0') {
         return Err(Malformed::Binary);
     }
     let pair = |(line, text): (usize, String)| {
+        if !file.is_intact(&text) {
+            return Err(Malformed::Undecodable(Undecodable { line }));
+        }
         let (key, value) = split(&text);
         let plain = |text| unescape(text).ok_or(Malformed::Escape { line });
         Ok(Pair { line, key: plain(key)?, value: plain(value)? })
     };
-    logical_lines(text).into_iter().map(pair).collect()
+    logical_lines(&file.text).into_iter().map(pair).collect()
 }
 
 /// Whether a value is enclosed in quotes. Unlike a shell, a properties file keeps them as part of the value.

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
-use crate::properties;
+use crate::{encoding, properties};
 
 /// The setting that lists the providers' names. The settings of each provider begin with it.
 pub const PROVIDERS: &str = "config.providers";
@@ -107,22 +107,25 @@ impl Provider {
         read: &impl Fn(&str) -> Result<Vec<u8>, String>,
     ) -> Result<String, String> {
         let Reference { provider, path, key, .. } = *reference;
-        let text_of = |file: &Path| {
+        let bytes_of = |file: &Path| {
             read(&file.to_string_lossy()).map_err(|error| format!("cannot read {}: {error}", file.display()))
         };
         let kind = CLASSES.iter().find(|(_, class)| self.class.strip_prefix(PACKAGE) == Some(*class));
         match kind.map(|(kind, _)| *kind) {
             Some("env") => self.variable(reference, env),
             Some("file") => {
-                let text = properties::decode(&text_of(&self.allowed_path(reference)?)?);
-                let pairs = properties::parse(&text).map_err(|error| format!("{path}: {error}"))?;
+                let bytes = bytes_of(&self.allowed_path(reference)?)?;
+                let pairs = properties::parse(&bytes).map_err(|error| format!("{path}: {error}"))?;
                 let pair = pairs.into_iter().rfind(|pair| pair.key == key);
                 pair.map(|pair| pair.value).ok_or_else(|| format!("{path} has no key {key}"))
             }
             Some(_) if key.contains('/') => {
                 Err(format!("{key} is not a file name: write ${{{provider}:DIRECTORY:FILE}}"))
             }
-            Some(_) => Ok(String::from_utf8_lossy(&text_of(&self.allowed_path(reference)?.join(key))?).into_owned()),
+            Some(_) => {
+                let file = self.allowed_path(reference)?.join(key);
+                encoding::decode(&bytes_of(&file)?).map_err(|error| format!("{}: {error}", file.display()))
+            }
             None => {
                 let problem = match self.class.as_str() {
                     "" => "has no class".to_owned(),

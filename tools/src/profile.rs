@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use jackdaw_client::registry::{Settings, URL_PROPERTY, URL_VARIABLE};
+use jackdaw_security::encoding::Decoded;
 use jackdaw_security::properties;
 use jackdaw_terminal::input_file;
 use jackdaw_terminal::output::{self, CliError, Confirmation, OutputArgs};
@@ -92,8 +93,10 @@ fn create(args: &CreateArgs, report: &mut Report) -> Result<(), CliError> {
 
 /// The client properties, followed by the lines that override them: the addresses, and absolute paths of the TLS stores.
 fn contents(args: &CreateArgs) -> Result<String, CliError> {
-    let text = args.command_config.as_deref().map(input_file::read).transpose()?.unwrap_or_default();
-    let pairs = properties::parse(&text).map_err(|error| CliError::Usage(format!("--command-config: {error}")))?;
+    let bytes = args.command_config.as_deref().map(input_file::read_bytes).transpose()?.unwrap_or_default();
+    let file = args.command_config.clone().unwrap_or_default();
+    let invalid = |error| CliError::Usage(format!("--command-config {}: {error}", file.display()));
+    let (pairs, text) = (properties::parse(&bytes).map_err(invalid)?, Decoded::new(&bytes).text);
     let given: BTreeMap<&str, &str> = pairs.iter().map(|pair| (pair.key.as_str(), pair.value.trim())).collect();
     let mut added: Vec<(&str, String)> = args.schema_registry.iter().map(|urls| (URL_PROPERTY, urls.clone())).collect();
     if !args.bootstrap_server.is_empty() {

@@ -182,8 +182,8 @@ impl Request {
     }
 
     pub(super) fn json(&self) -> Result<&RawValue> {
-        let body = self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body);
-        serde_json::from_slice(body).map_err(malformed)
+        let start = encoding_rs::Encoding::for_bom(&self.body).map_or(0, |(_, length)| length);
+        serde_json::from_slice(&self.body[start..]).map_err(malformed)
     }
 }
 

@@ -52,7 +52,7 @@ impl Parser {
 
     fn document(&mut self, text: &str) -> Result<TypeId> {
         self.remaining_name_bytes = MAX_NAME_EXPANSION * text.len();
-        let root = self.any(&Json::parse(text.trim_start_matches('\u{feff}'), Dialect::Schema)?, "")?;
+        let root = self.any(&Json::parse(text, Dialect::Schema)?, "")?;
         let Some(&id) = self.undefined.first() else { return Ok(root) };
         Err(fault!("the type {} is not defined: define it or add a reference", excerpt(&self.types[id].name)))
     }

@@ -36,7 +36,6 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn read(text: &str, limits: &mut Limits) -> Result<Source, Error> {
-        let text = text.trim_start_matches('\u{feff}');
         if text.trim().is_empty() {
             return Err(Error::invalid("the schema is empty"));
         }

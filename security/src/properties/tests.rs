@@ -12,7 +12,7 @@ const JAVA: &str = include_str!("../../tests/fixtures/java-17.jsonl");
 type Read = Option<BTreeMap<String, String>>;
 
 fn read(text: &str) -> Read {
-    let pairs = parse(text).ok()?;
+    let pairs = parse(text.as_bytes()).ok()?;
     Some(pairs.into_iter().map(|pair| (pair.key, pair.value)).collect())
 }
 
@@ -184,7 +184,7 @@ proptest! {
 
     #[test]
     fn no_bytes_are_too_strange(bytes: Vec<u8>) {
-        let _ = parse(&decode(&bytes));
+        let _ = parse(&bytes);
     }
 }
 
@@ -193,19 +193,29 @@ fn what_editors_save_is_read_alike() {
     const TEXT: &str = "broker.rack=Zürich\n";
     let utf_16 =
         |mark: u16, bytes: fn(u16) -> [u8; 2]| [mark].into_iter().chain(TEXT.encode_utf16()).flat_map(bytes).collect();
-    let latin_1 = TEXT.chars().map(|c| c as u8).collect();
     let marked = [b"\xEF\xBB\xBF", TEXT.as_bytes()].concat();
     let (little, big) = (utf_16(0xFEFF, u16::to_le_bytes), utf_16(0xFEFF, u16::to_be_bytes));
-    for bytes in [TEXT.as_bytes().to_vec(), marked, latin_1, little, big] {
-        assert_eq!(decode(&bytes), TEXT, "{bytes:?}");
+    for bytes in [TEXT.as_bytes().to_vec(), marked, little, big] {
+        assert_eq!(
+            parse(&bytes),
+            Ok(vec![Pair { line: 1, key: "broker.rack".into(), value: "Zürich".into() }]),
+            "{bytes:?}"
+        );
     }
     let unmarked: Vec<u8> = TEXT.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let error = parse(&decode(&unmarked)).unwrap_err();
+    let error = parse(&unmarked).unwrap_err();
     assert!(error.to_string().contains("save it as UTF-8"), "{error}");
 }
 
 #[test]
+fn only_a_comment_may_be_in_another_encoding() {
+    assert_eq!(parse(b"# caf\xe9\n!\xff\nrack=Z\xc3\xbcrich").unwrap()[0].value, "Zürich");
+    assert_eq!(parse(b"# caf\xe9\na=b\npassword=caf\xe9\n"), Err(Malformed::Undecodable(Undecodable { line: 3 })));
+    assert_eq!(parse("a=\u{fffd}".as_bytes()).unwrap()[0].value, "\u{fffd}", "the file is valid");
+}
+
+#[test]
 fn a_backslash_in_a_comment_is_no_escape_and_one_at_the_end_loses_nothing() {
-    let pairs = parse("# owner: CORP\\user\n\nlog.dirs=/data\\").unwrap();
+    let pairs = parse(b"# owner: CORP\\user\n\nlog.dirs=/data\\").unwrap();
     assert_eq!(pairs, [Pair { line: 3, key: "log.dirs".into(), value: "/data".into() }]);
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use jackdaw_security::encoding::Decoded;
 use jackdaw_security::properties;
 use jackdaw_security::providers::Providers;
 use jackdaw_security::sasl::Mechanism;
@@ -33,10 +34,10 @@ fn escaped(text: &str) -> String {
 }
 
 pub(crate) fn run(input: &[u8]) {
-    let text = properties::decode(input);
-    if let Some(pair) = properties::parse(&text).unwrap_or_default().pop() {
+    let text = Decoded::new(input).text;
+    if let Some(pair) = properties::parse(input).unwrap_or_default().pop() {
         let line = format!("{}={}", escaped(&pair.key), escaped(&pair.value));
-        assert_eq!(properties::parse(&line), Ok(vec![properties::Pair { line: 1, ..pair }]));
+        assert_eq!(properties::parse(line.as_bytes()), Ok(vec![properties::Pair { line: 1, ..pair }]));
     }
 
     for entry in jaas::parse(&text).unwrap_or_default() {

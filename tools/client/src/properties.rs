@@ -140,7 +140,7 @@ impl<'a> File<'a> {
     fn read(path: &'a Path) -> Result<File<'a>, String> {
         let name = path.display();
         let bytes = std::fs::read(path).map_err(|error| format!("cannot read {name}: {error}"))?;
-        let pairs = properties::parse(&properties::decode(&bytes)).map_err(|error| format!("{name}: {error}"))?;
+        let pairs = properties::parse(&bytes).map_err(|error| format!("{name}: {error}"))?;
         let by_key: BTreeMap<String, Pair> = pairs.into_iter().map(|pair| (pair.key.clone(), pair)).collect();
         let providers = Providers::new(|key| by_key.get(key).map(|pair| pair.value.as_str()));
         let mut pairs: Vec<Pair> = by_key.into_values().collect();

@@ -14,6 +14,7 @@ use jackdaw_protocol::messages::describe_user_scram_credentials_request::UserNam
 use jackdaw_protocol::messages::{
     AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest, ResponseError,
 };
+use jackdaw_security::encoding::{Decoded, Undecodable};
 use jackdaw_security::sasl::scram::users::{MAX_NAME_BYTES, is_name_too_long};
 use jackdaw_security::sasl::scram::{Hash, MAX_ITERATIONS, MIN_ITERATIONS, random_bytes};
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
@@ -277,7 +278,7 @@ fn password(name: &str, file: Option<&Path>) -> Result<String, CliError> {
     let password = match file {
         Some(path) => {
             let shown = path.display().to_string();
-            first_line(&std::fs::read_to_string(path).map_err(CliError::io(shown))?)
+            first_line(&shown, &std::fs::read(path).map_err(CliError::io(shown.clone()))?)?
         }
         None if io::stdin().is_terminal() => {
             let shown = output::visible(name);
@@ -289,9 +290,9 @@ fn password(name: &str, file: Option<&Path>) -> Result<String, CliError> {
             first
         }
         None => {
-            let mut all = String::new();
-            io::stdin().read_to_string(&mut all).map_err(CliError::io("standard input"))?;
-            first_line(&all)
+            let mut all = Vec::new();
+            io::stdin().read_to_end(&mut all).map_err(CliError::io("standard input"))?;
+            first_line("standard input", &all)?
         }
     };
     match password.is_empty() {
@@ -300,10 +301,13 @@ fn password(name: &str, file: Option<&Path>) -> Result<String, CliError> {
     }
 }
 
-fn first_line(text: &str) -> String {
-    // Some editors begin a file with a mark that nobody types at a login.
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    text.lines().next().unwrap_or_default().to_owned()
+fn first_line(source: &str, bytes: &[u8]) -> Result<String, CliError> {
+    let file = Decoded::new(bytes);
+    let line = file.text.lines().next().unwrap_or_default();
+    match file.is_intact(line) {
+        true => Ok(line.to_owned()),
+        false => Err(CliError::Failed(format!("{source}: {}", Undecodable { line: 1 }))),
+    }
 }
 
 /// Asks on the terminal without showing what is typed.
@@ -318,7 +322,7 @@ fn asked(question: &str) -> Result<String, CliError> {
     // The end of the line was not shown either.
     let _ = writeln!(err);
     read.map_err(CliError::io("the terminal"))?;
-    Ok(first_line(&answer))
+    first_line("the terminal", answer.as_bytes())
 }
 
 /// A user who gives up at a question sees again what he types.

@@ -32,7 +32,7 @@ const SETTINGS: [(&str, &str, Synonyms); 5] = [
 pub fn read_properties(path: &Path) -> Result<Settings, FileError> {
     let invalid = |reason: String| FileError::new("parse", path)(std::io::Error::other(reason));
     let bytes = std::fs::read(path).map_err(FileError::new("read", path))?;
-    let pairs = properties::parse(&properties::decode(&bytes)).map_err(|error| invalid(error.to_string()))?;
+    let pairs = properties::parse(&bytes).map_err(|error| invalid(error.to_string()))?;
     let settings: Settings = pairs.into_iter().map(|pair| (pair.key, pair.value)).collect();
     for (name, _) in SETTINGS.iter().filter(|(name, ..)| *name != POLICY).flat_map(|(.., synonyms)| *synonyms) {
         if let Some(value) = settings.get(*name).filter(|value| value.trim().parse::<i64>().is_err()) {

@@ -8,11 +8,10 @@ pub mod batches;
 mod encode;
 pub mod input;
 mod sender;
-mod text;
 pub mod transaction;
 
 use std::fs::File;
-use std::io::{self, BufReader, IsTerminal};
+use std::io::{self, IsTerminal};
 use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -33,9 +32,6 @@ use tokio::sync::mpsc;
 use batches::Settings;
 use encode::EncodeArgs;
 use input::{Chunk, Layout, RecordOptions, Schemas};
-use text::Text;
-
-const READ_BUFFER: usize = 256 << 10;
 
 /// Produce records to a topic, one per input line
 ///
@@ -244,9 +240,8 @@ impl Source {
         let (named, receiver) = mpsc::channel(1);
         let Source { file, name } = self;
         std::thread::spawn(move || {
-            let input = BufReader::with_capacity(READ_BUFFER, Text::new(file));
             let schemas = Schemas { key: key.as_ref(), value: value.as_ref() };
-            input::read_lines(input, &layout, &options, schemas, &sender);
+            input::read_lines(file, &layout, &options, schemas, &sender);
         });
         tokio::spawn(async move {
             while let Some(chunk) = raw.recv().await {

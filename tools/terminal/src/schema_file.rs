@@ -6,6 +6,7 @@ use std::path::{Component, Path, PathBuf};
 
 use jackdaw_client::registry::{Codec, Resolved};
 use jackdaw_schemas::{Format, MAX_REFERENCES, MAX_RESOLVED_BYTES, Schema, protobuf_imports};
+use jackdaw_security::encoding::Undecodable;
 use serde_json::Value;
 
 use crate::input_file;
@@ -20,7 +21,13 @@ pub struct SchemaFile {
 impl SchemaFile {
     /// Without a `format`, the extension or else the content determines it.
     pub fn read(path: &Path, format: Option<Format>) -> Result<SchemaFile, CliError> {
-        let text = input_file::read(path)?.replace("\r\n", "\n").replace('\r', "\n");
+        let decoded = input_file::read_with_comments(path)?;
+        let text = decoded.text.replace("\r\n", "\n").replace('\r', "\n");
+        if !decoded.is_intact(&text)
+            && let Some(index) = without_comments(&text).lines().position(|line| !decoded.is_intact(line))
+        {
+            return Err(input_file::unreadable(path, Undecodable { line: index + 1 }));
+        }
         let file = SchemaFile { path: path.to_owned(), format: format.unwrap_or_else(|| detect(path, &text)), text };
         match file.text.trim().len() {
             0 => Err(CliError::Failed(format!("{} is empty, but must contain a schema", path.display()))),
@@ -108,4 +115,33 @@ fn detect(path: &Path, text: &str) -> Format {
         (_, Err(_)) if text.starts_with(['{', '[', '"']) => Format::Json,
         (_, Err(_)) => Format::Protobuf,
     }
+}
+
+/// Removes the comments of Avro and Protobuf, except for their line breaks.
+fn without_comments(text: &str) -> String {
+    let (mut kept, mut rest, mut quote) = (String::new(), text, None);
+    while let Some(first) = rest.chars().next() {
+        let length = match (quote, rest.get(..2)) {
+            (None, Some("//")) => {
+                rest = &rest[rest.find('\n').unwrap_or(rest.len())..];
+                continue;
+            }
+            (None, Some("/*")) => {
+                let (comment, after) = rest[2..].split_once("*/").unwrap_or((rest, ""));
+                kept.extend(comment.matches('\n'));
+                rest = after;
+                continue;
+            }
+            (Some(_), Some(pair)) if first == '\\' => pair.len(),
+            _ => first.len_utf8(),
+        };
+        if quote == Some(first) {
+            quote = None;
+        } else if quote.is_none() && matches!(first, '"' | '\'') {
+            quote = Some(first);
+        }
+        kept.push_str(&rest[..length]);
+        rest = &rest[length..];
+    }
+    kept
 }

@@ -239,12 +239,14 @@ fn files_are_read_however_they_were_saved() {
     for bytes in [
         windows.encode_utf16().flat_map(u16::to_le_bytes).collect(),
         windows.encode_utf16().flat_map(u16::to_be_bytes).collect(),
-        SHOP.chars().map(|it| u8::try_from(it).unwrap()).collect(),
+        [b"# caf\xe9\n", SHOP.as_bytes()].concat(),
         SHOP.replace("---\n", "---\n\u{feff}").into(),
         windows.into(),
     ] {
         assert_eq!(plan(bytes), expected);
     }
+    let latin_1 = file(b"# caf\xe9\nkind: Secret\nstringData: {password: caf\xe9}\n");
+    assert_has(&cli.run(&["apply", path(&latin_1)]).expect(1).err, &[path(&latin_1), "line 3 is not valid UTF-8"]);
 }
 
 #[test]

@@ -159,6 +159,16 @@ fn a_file_is_read_however_it_was_saved() {
 }
 
 #[test]
+fn only_the_comments_of_a_schema_may_be_in_another_encoding() {
+    let it = Project::new();
+    let comments = &b"// caf\xe9's\n/* caf\xe9\n */ syntax = \"proto2\";\n"[..];
+    it.file("a.proto", [comments, b"message A {}"].concat());
+    it.says("schema register a a.proto", 0, "");
+    it.file("b.proto", [comments, b"message B { optional string b = 1 [default = \"\\\"//caf\xe9\"]; }"].concat());
+    it.says("schema register b b.proto", 1, "b.proto: line 4 is not valid UTF-8");
+}
+
+#[test]
 fn levels_and_modes_are_set_and_reset() {
     let it = Project::new();
     it.ok("schema register orders v1.avsc");

@@ -54,8 +54,9 @@ impl Defaults<'_> {
 
     /// The text of a file that `variable` leads to, without its final line break.
     fn read(&mut self, variable: &str, path: &str) -> Option<String> {
-        match read_named_file(path) {
-            Ok(bytes) => Some(String::from_utf8_lossy(&bytes).trim_end_matches(['\r', '\n']).to_owned()),
+        let bytes = read_named_file(path).map_err(|error| error.to_string());
+        match bytes.and_then(|bytes| jackdaw_security::encoding::decode(&bytes).map_err(|error| error.to_string())) {
+            Ok(text) => Some(text.trim_end_matches(['\r', '\n']).to_owned()),
             Err(error) => {
                 self.fail(variable, format!("Cannot read {path}: {error}."));
                 None

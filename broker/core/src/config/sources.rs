@@ -289,7 +289,7 @@ impl Collected {
                 return;
             }
         };
-        let pairs = match properties::parse(&properties::decode(&bytes)) {
+        let pairs = match properties::parse(&bytes) {
             Ok(pairs) => pairs,
             Err(error) => {
                 let message = format!("Cannot read the configuration file {}: {error}.", path.display());

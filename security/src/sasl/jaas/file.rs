@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Entry, Token, Tokens, entry};
 use crate::client::file_of;
-use crate::properties;
+use crate::encoding::{Decoded, Undecodable};
 
 const PROPERTY: &str = "java.security.auth.login.config";
 
@@ -57,13 +57,19 @@ impl JaasFile {
         read: impl Fn(&str) -> Result<Vec<u8>, String>,
     ) -> Result<JaasFile, String> {
         let bytes = read(path).map_err(|error| format!("cannot read the JAAS file {path} (-D{PROPERTY}): {error}"))?;
-        let text = properties::decode(&bytes);
-        let mut tokens = Tokens { rest: text.chars().peekable() };
-        let sections = sections(&mut tokens).map_err(|reason| {
-            let consumed = text.chars().count() - tokens.rest.clone().count();
-            let line = text.chars().take(consumed).collect::<String>().trim_end().lines().count();
-            format!("cannot parse the JAAS file at {path}:{line}: {reason}")
-        })?;
+        let file = Decoded::new(&bytes);
+        let all_tokens = || Tokens { rest: file.text.chars().peekable() };
+        let last_line = |tokens: Tokens<'_>| {
+            let consumed = file.text.chars().count() - tokens.rest.count();
+            file.text.chars().take(consumed).collect::<String>().trim_end().lines().count()
+        };
+        let mut tokens = all_tokens();
+        if tokens.any(|token| matches!(token, Token::Text(text) if !file.is_intact(&text))) {
+            return Err(format!("cannot read the JAAS file {path}: {}", Undecodable { line: last_line(tokens) }));
+        }
+        let mut tokens = all_tokens();
+        let sections = sections(&mut tokens)
+            .map_err(|reason| format!("cannot parse the JAAS file at {path}:{}: {reason}", last_line(tokens)))?;
         Ok(JaasFile { path: path.to_owned(), sections, system_properties: system_properties(env) })
     }
 

@@ -76,7 +76,8 @@ impl Documents {
     }
 
     fn add_file(&mut self, path: &Path) -> Result<(), CliError> {
-        let documents = yaml::parse(&path.to_string_lossy(), &input_file::read(path)?).map_err(CliError::Failed)?;
+        let documents =
+            yaml::parse(&path.to_string_lossy(), &input_file::read_with_comments(path)?).map_err(CliError::Failed)?;
         self.unread.extend(documents.is_empty().then(|| format!("the empty file {}", path.display())));
         self.has_documents |= !documents.is_empty();
         documents.iter().try_for_each(|document| self.add(document)).map_err(CliError::Failed)

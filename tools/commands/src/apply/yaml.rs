@@ -8,6 +8,7 @@ use std::fmt::{self, Display};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
+use jackdaw_security::encoding::{Decoded, Undecodable};
 use libyaml_safer::{EventData, Parser, ScalarStyle};
 
 use super::json;
@@ -172,12 +173,12 @@ struct Open {
 }
 
 /// The documents of a file that are not empty.
-pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
-    if text.len() > MAX_BYTES {
+pub(super) fn parse(file: &str, decoded: &Decoded) -> Result<Vec<Node>, String> {
+    if decoded.text.len() > MAX_BYTES {
         return Err(format!("{file} is larger than {} MiB: split it into several files", MAX_BYTES >> 20));
     }
     // Each of several concatenated files may have a byte order mark.
-    let (file, text) = (Rc::<str>::from(file), text.replace("\n\u{feff}", "\n"));
+    let (file, text) = (Rc::<str>::from(file), decoded.text.replace("\n\u{feff}", "\n"));
     let (is_json, text) = json::as_yaml_list(&text).map_or((false, text), |list| (true, list));
     // kubectl ends the last line too.
     let text = if text.ends_with('\n') { text } else { text + "\n" };
@@ -216,6 +217,9 @@ pub(super) fn parse(file: &str, text: &str) -> Result<Vec<Node>, String> {
                 (Node { at, value: Rc::new(value), depth, is_plain: false }, anchor, values_before)
             }
             EventData::Scalar { value: text, style, anchor, tag, .. } => {
+                if !decoded.is_intact(&text) {
+                    return Err(format!("cannot read {file}: {}", Undecodable { line: at.line }));
+                }
                 let count = 1 + text.len() / BYTES_PER_VALUE;
                 values += count;
                 let is_plain = style == ScalarStyle::Plain && tag.is_none();

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::{self, BufRead};
+use std::io::{self, BufRead, BufReader, Read};
 
 use base64::Engine;
+use encoding_rs::{Encoding, UTF_8};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 use jackdaw_client::registry::{Codec, Part};
 use jackdaw_terminal::{output, timestamp};
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
@@ -12,14 +14,11 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use tokio::sync::mpsc;
 
-use super::text::Text;
-
 /// A line longer than this is refused: no topic takes such a record, and memory must stay bounded.
 const MAX_LINE: u64 = 128 << 20;
 /// Lines are handed on in chunks of about so many bytes, or as soon as the input pauses.
 const CHUNK_BYTES: usize = 256 << 10;
-/// With which some editors begin a file in UTF-8.
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+const READ_BUFFER: usize = 256 << 10;
 
 /// One record to write.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -73,12 +72,16 @@ pub struct Chunk {
 
 /// Reads lines to the end, on a thread of its own since standard input blocks. Ends early when nobody listens.
 pub(super) fn read_lines(
-    mut input: impl BufferedBytes,
+    input: impl Read,
     layout: &Layout,
     options: &RecordOptions,
     schemas: Schemas<'_>,
     chunks: &mpsc::Sender<io::Result<Chunk>>,
 ) {
+    let (mut input, is_utf16) = match transcoded(input) {
+        Ok((input, is_utf16)) => (BufReader::with_capacity(READ_BUFFER, input), is_utf16),
+        Err(error) => return drop(chunks.blocking_send(Err(error))),
+    };
     let mut number = 0;
     let mut position = 0;
     let mut has_warned = false;
@@ -88,6 +91,10 @@ pub(super) fn read_lines(
         let end = loop {
             let line = match next_line(&mut input, number + 1) {
                 Ok(line) if line.is_empty() => break Some(Ok(())),
+                Ok(line) if is_utf16 && String::from_utf8_lossy(&line).contains(char::REPLACEMENT_CHARACTER) => {
+                    let reason = format!("line {} is not valid UTF-16: save the file as UTF-8", number + 1);
+                    break Some(Err(io::Error::new(io::ErrorKind::InvalidData, reason)));
+                }
                 Ok(line) => line,
                 Err(error) => break Some(Err(error)),
             };
@@ -95,7 +102,7 @@ pub(super) fn read_lines(
             position += line.len() as u64;
             bytes += line.len();
             if number == 1 && line.ends_with(b"\r\n") && *layout != Layout::Json && schemas.value.is_none() {
-                let decode = if input.is_utf16() { "iconv -f UTF-16 -t UTF-8 | " } else { "" };
+                let decode = if is_utf16 { "iconv -f UTF-16 -t UTF-8 | " } else { "" };
                 output::complain(&format_args!(
                     "lines end in CR LF, as on Windows: the CR stays in the values; `{decode}tr -d '\\r'` removes it"
                 ));
@@ -103,7 +110,7 @@ pub(super) fn read_lines(
             // A blank line is no JSON.
             let is_skipped =
                 |line: &Vec<u8>| schemas.value.is_some() && !options.empty_is_null && line.trim_ascii().is_empty();
-            if let Some(line) = text_of(line, number, layout).filter(|line| !is_skipped(line)) {
+            if let Some(line) = text_of(line, layout).filter(|line| !is_skipped(line)) {
                 let parsed = parse(line, layout, options, schemas);
                 if !has_warned
                     && let Ok(Input { timestamp: Some(ms), .. }) = &parsed
@@ -114,7 +121,7 @@ pub(super) fn read_lines(
                 }
                 lines.push(Line { number, parsed });
             }
-            if bytes >= CHUNK_BYTES || !input.has_buffered() {
+            if bytes >= CHUNK_BYTES || input.buffer().is_empty() {
                 break None;
             }
         };
@@ -134,10 +141,21 @@ pub(super) fn read_lines(
     }
 }
 
+/// The input without its byte order mark, and whether it is converted from UTF-16. All other bytes are unchanged.
+fn transcoded<'a>(input: impl Read + 'a) -> io::Result<(Box<dyn Read + 'a>, bool)> {
+    // The decoder waits for three bytes, which would hold back a shorter first line of a pipe.
+    let (mut input, mut start) = (BufReader::new(input), Vec::new());
+    input.by_ref().take(3).read_until(b'\n', &mut start)?;
+    let encoding = Encoding::for_bom(&start);
+    let input = io::Cursor::new(start).chain(input);
+    let Some((encoding, _)) = encoding else { return Ok((Box::new(input), false)) };
+    Ok((Box::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input)), encoding != UTF_8))
+}
+
 /// The next line with its end; empty at the end of the input.
 pub fn next_line(input: &mut impl BufRead, number: u64) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
-    let read = io::Read::take(&mut *input, MAX_LINE).read_until(b'\n', &mut line)?;
+    let read = input.take(MAX_LINE).read_until(b'\n', &mut line)?;
     if read as u64 == MAX_LINE && line.last() != Some(&b'\n') {
         let reason = format!("line {number} is longer than {MAX_LINE} bytes");
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
@@ -145,12 +163,9 @@ pub fn next_line(input: &mut impl BufRead, number: u64) -> io::Result<Vec<u8>> {
     Ok(line)
 }
 
-/// A line without its end and a byte order mark. `None` for a blank line in keyed or JSON input, which is skipped.
-fn text_of(mut line: Vec<u8>, number: u64, layout: &Layout) -> Option<Vec<u8>> {
+/// A line without its end. `None` for a blank line in keyed or JSON input, which is skipped.
+fn text_of(mut line: Vec<u8>, layout: &Layout) -> Option<Vec<u8>> {
     line.pop_if(|last| *last == b'\n');
-    if number == 1 && line.starts_with(BYTE_ORDER_MARK) {
-        line.drain(..BYTE_ORDER_MARK.len());
-    }
     let is_blank = line.trim_ascii().is_empty();
     let is_record = match layout {
         Layout::Value => true,
@@ -159,25 +174,6 @@ fn text_of(mut line: Vec<u8>, number: u64, layout: &Layout) -> Option<Vec<u8>> {
         Layout::Json => !is_blank,
     };
     is_record.then_some(line)
-}
-
-/// A reader that knows whether the next read would wait for the system.
-pub(super) trait BufferedBytes: BufRead {
-    /// Whether bytes are at hand.
-    fn has_buffered(&self) -> bool;
-
-    /// Whether the input was UTF-16.
-    fn is_utf16(&self) -> bool;
-}
-
-impl<R: io::Read> BufferedBytes for io::BufReader<Text<R>> {
-    fn has_buffered(&self) -> bool {
-        !self.buffer().is_empty()
-    }
-
-    fn is_utf16(&self) -> bool {
-        self.get_ref().is_utf16()
-    }
 }
 
 /// One line to a record, or what is wrong with it.

@@ -15,8 +15,9 @@ fn environment(variables: &[(&str, &str)]) -> Collected {
 }
 
 #[test]
-fn a_properties_file_may_be_latin_1_with_escapes_and_continued_lines() {
-    let read = file(b"# comment \xe9\nbroker.rack = caf\xe9\nlog.dirs: /a\\\n   /b\nnum.partitions 3\nx=\\u010dej\n");
+fn a_properties_file_may_have_latin_1_comments_escapes_and_continued_lines() {
+    let read =
+        file(b"# comment \xe9\nbroker.rack = caf\xc3\xa9\nlog.dirs: /a\\\n   /b\nnum.partitions 3\nx=\\u010dej\n");
     let value = |key: &str| read.values.get(key).map(|given| given.value.as_str());
     assert_eq!(value("broker.rack"), Some("café"));
     assert_eq!(value("log.dirs"), Some("/a/b"));
@@ -45,6 +46,12 @@ fn a_file_that_java_would_refuse_is_refused_with_its_line() {
     let read = file(b"node.id=7\nlog.dirs=C:\\users\n");
     let error = read.errors[0].to_string();
     assert!(error.contains("server.properties") && error.contains("line 2"), "{error}");
+}
+
+#[test]
+fn a_value_that_is_not_utf_8_is_rejected_with_its_line() {
+    let error = file(b"node.id=7\nssl.key.password=caf\xe9\n").errors[0].to_string();
+    assert!(error.contains("server.properties: line 2 is not valid UTF-8"), "{error}");
 }
 
 #[test]

@@ -63,3 +63,11 @@ fn an_entry_survives_being_written_as_a_setting() {
     let entry = Entry { module: "a.PlainLoginModule".to_owned(), options };
     assert_eq!(super::super::parse(&entry.to_setting()).unwrap(), [entry]);
 }
+
+#[test]
+fn only_a_comment_may_be_in_another_encoding() {
+    let load = |bytes: &[u8]| JaasFile::load("/jaas.conf", &options(""), |_| Ok(bytes.to_vec())).map(drop);
+    assert_eq!(load(b"// caf\xe9\nKafkaClient { /* caf\xe9 */ Module required password=\"tea\"; };"), Ok(()));
+    let error = load(b"// caf\xe9\nKafkaClient {\nModule required password=\"caf\xe9\";\n};").unwrap_err();
+    assert!(error.contains("/jaas.conf: line 3 is not valid UTF-8") && !error.contains("caf"), "{error}");
+}

@@ -85,7 +85,7 @@ fn a_bad_line_says_what_is_wrong() {
 /// What comes out for an input: values, and the error at its end.
 fn read(input: impl io::Read, layout: &Layout) -> (Vec<Vec<u8>>, Option<String>) {
     let (sender, mut receiver) = mpsc::channel(16);
-    read_lines(io::BufReader::new(Text::new(input)), layout, &RecordOptions::default(), Schemas::default(), &sender);
+    read_lines(input, layout, &RecordOptions::default(), Schemas::default(), &sender);
     drop(sender);
     let (mut values, mut error) = (Vec::new(), None);
     while let Some(chunk) = receiver.blocking_recv() {
@@ -116,16 +116,52 @@ fn files_are_read_as_editors_save_them() {
     assert_eq!(read(&b"\xff\xfea\0\n\0b\0"[..], &Layout::Value).0, [b"a", b"b"]);
 }
 
+fn utf_16(text: &str, order: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(order).collect()
+}
+
+#[test]
+fn utf_16_of_both_orders_becomes_utf_8() {
+    let text = "Grüße, 世界 🦜".repeat(20_000);
+    for order in [u16::to_le_bytes, u16::to_be_bytes] {
+        let bytes = utf_16(&text, order);
+        let in_two_reads = bytes[..1].chain(&bytes[1..]);
+        assert_eq!(read(in_two_reads, &Layout::Value), (vec![text.clone().into_bytes()], None));
+    }
+}
+
+#[test]
+fn binary_input_is_unchanged() {
+    for bytes in [&b"\xff"[..], b"\xff\x00\xfe", b"a\0b\0", b"caf\xe9", "\u{fffd}".as_bytes()] {
+        assert_eq!(read(bytes, &Layout::Value), (vec![bytes.to_vec()], None));
+        assert_eq!(read(b"\xef\xbb\xbf".chain(bytes), &Layout::Value), (vec![bytes.to_vec()], None));
+    }
+}
+
+#[test]
+fn invalid_utf_16_is_an_error_after_the_valid_lines() {
+    for end in [&b"\x00\xd8a\0\n\0"[..], b"a"] {
+        let (values, error) = read(utf_16("ab\n", u16::to_le_bytes).as_slice().chain(end), &Layout::Value);
+        assert_eq!(values, [b"ab"]);
+        assert!(error.unwrap().starts_with("line 2 is not valid UTF-16"));
+    }
+}
+
+#[test]
+fn a_short_first_line_does_not_wait_for_more_input() {
+    let (input, mut pipe) = io::pipe().unwrap();
+    let (sender, mut receiver) = mpsc::channel(16);
+    std::thread::spawn(move || {
+        read_lines(input, &Layout::Value, &RecordOptions::default(), Schemas::default(), &sender)
+    });
+    io::Write::write_all(&mut pipe, b"a\n").unwrap();
+    assert_eq!(receiver.blocking_recv().unwrap().unwrap().lines.len(), 1);
+}
+
 #[test]
 fn lines_are_numbered_and_the_last_may_lack_its_end() {
     let (sender, mut receiver) = mpsc::channel(16);
-    read_lines(
-        io::BufReader::new(Text::new(&b"a\n\nc"[..])),
-        &Layout::Value,
-        &RecordOptions::default(),
-        Schemas::default(),
-        &sender,
-    );
+    read_lines(&b"a\n\nc"[..], &Layout::Value, &RecordOptions::default(), Schemas::default(), &sender);
     drop(sender);
     let mut values = Vec::new();
     let mut end = 0;
