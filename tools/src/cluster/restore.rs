@@ -97,7 +97,7 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override one setting of that file; may be repeated
-    #[arg(long = "override", alias = "set", value_name = "KEY=VALUE", value_parser = human::setting)]
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = human::setting)]
     overrides: Vec<(String, String)>,
     #[command(flatten)]
     confirmation: Confirmation,

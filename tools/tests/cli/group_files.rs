@@ -37,7 +37,6 @@ fn a_file_is_read_however_it_was_saved() {
         b"sep=;\nTopic;Partition;Offset\n\"sheet\";\"0\";\"1\"\nsheet;1;2;\n;;\n".to_vec(),
         b"other,sheet,0,4\r\"a,b\",sheet,0,1\r\"a,b\",sheet,1,2\r".to_vec(),
         b"a,b,sheet, \"0\", \"1\"\nother,42,0,4\na,b;sheet;1;2\n".to_vec(),
-        b"\"a,b\";sheet,0,1\nsheet;1,2\nother\tsheet,0,4\n".to_vec(),
         b"\nError: Assignments can only be reset if the group 'c' is inactive, but the current state is Stable.\nsheet,0,1\nsheet,1,2".to_vec(),
         utf_16("sheet\t0\t1\r\nsheet\t1\t2\r\n"),
     ] {
@@ -55,6 +54,7 @@ fn a_wrong_file_is_explained_and_changes_nothing() {
         ("wrong,0,1\nwrong,1,1.5E+3\n", "line 2: the offset \"1.5E+3\" is not a whole number"),
         ("wrong,0,\"1,250\"\nwrong,1,1\n", "line 1: the offset \"1,250\" is not a whole number"),
         ("wrong;0;1,250\nwrong;1;1\n", "line 1: the offset \"1,250\" is not a whole number"),
+        ("wrong,0,1\nwrong;1,2\n", "line 2: expected TOPIC,PARTITION,OFFSET"),
         ("wrong;0,1,250\nwrong,1,1\n", "line 1: expected TOPIC,PARTITION,OFFSET"),
         ("untouched,wrong,1,1\nuntouched;wrong;0,1,250\n", "line 2: expected TOPIC,PARTITION,OFFSET"),
         ("wrong,1,1\nwrong\t\t0\t5\n", "line 2: expected TOPIC,PARTITION,OFFSET"),

@@ -204,10 +204,7 @@ impl Splitter {
                 row => first = first.or(row),
             }
         }
-        // A row may mix delimiters. Only the name of a group can contain one, so the last three separate the fields.
-        let mut fields: Vec<&str> = line.rsplitn(4, DELIMITERS).collect();
-        fields.reverse();
-        self.split(&fields.join(","), 0).filter(Row::is_well_split).or(first)
+        first.filter(|row| !row.topic.contains(DELIMITERS))
     }
 
     /// Splits by the delimiter with that index.

@@ -43,7 +43,7 @@ pub(crate) struct VerifyBackupArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Override one setting of that file; may be repeated
-    #[arg(long = "override", alias = "set", value_name = "KEY=VALUE", value_parser = human::setting)]
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = human::setting)]
     overrides: Vec<(String, String)>,
 }
 
