@@ -11,7 +11,6 @@
 
 pub mod budget;
 pub mod clock;
-mod compat;
 pub mod config;
 pub mod controller;
 pub mod fetch;

@@ -1,6 +1,6 @@
 //! The cluster metadata: topics, brokers, configs and ACLs. Pure: records in, one immutable image out.
 //!
-//! Reading order: `record` and `any_record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
+//! Reading order: `record` (the possible changes), `image` (the state that they produce), `brokers` (partition changes when
 //! brokers join or leave), `election` and `eligibility` (which replica leads, and which may), `access` (security metadata and quotas), `mirrors`
 //! (topics that are copied from another cluster), `read_only` (what clients may not change of those), `rewinds` (their truncations),
 //! `losses` (the epochs after which partitions may have lost records), `write_times` (the last write of each log directory),
@@ -24,7 +24,6 @@
 //!   (`metadata/brokers.rs`, `metadata/election.rs`).
 
 pub mod access;
-mod any_record;
 pub mod backups;
 pub mod balancer;
 pub(crate) mod brokers;
@@ -56,5 +55,4 @@ pub mod stamps;
 pub mod tiered;
 pub mod write_times;
 
-pub use any_record::AnyRecord;
 pub use not_changed::{NotChanged, NotChangedCause};

@@ -13,7 +13,8 @@ use futures_util::future::join_all;
 use jackdaw_broker_core::controller::deleted_topics::{due_purges, retention_ms};
 use jackdaw_broker_core::controller::recovery::is_recovered;
 use jackdaw_broker_core::metadata::image::{Image, TopicImage};
-use jackdaw_broker_core::metadata::{AnyRecord, deleted_topics, losses};
+use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::metadata::{deleted_topics, losses};
 use jackdaw_storage::discard::{Entry, Kept, Reason, Severity};
 use jackdaw_storage::{LogDir, StorageError};
 use uuid::Uuid;
@@ -50,7 +51,7 @@ fn purge_expired(broker: &Broker) {
     let purged = broker.topics.store().change(|catalog| {
         let due = due_purges(catalog.image(), &broker.config(), broker.clock.now_ms());
         let names = due.iter().filter_map(|id| Some((*id, deleted_topics::get(catalog.image(), *id)?.name.clone())));
-        (due.iter().map(|id| AnyRecord::TopicPurged { id: *id }).collect(), Vec::from_iter(names))
+        (due.iter().map(|id| Record::TopicPurged { id: *id }).collect(), Vec::from_iter(names))
     });
     // After an error, the next round retries.
     for (id, topic) in purged.unwrap_or_default() {

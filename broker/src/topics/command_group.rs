@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, SyncSender};
 
 use jackdaw_broker_core::metadata::catalog::Catalog;
-use jackdaw_broker_core::metadata::{AnyRecord, codec};
+use jackdaw_broker_core::metadata::codec;
+use jackdaw_broker_core::metadata::record::Record;
 
 use super::error::ChangeError;
 
@@ -23,14 +24,14 @@ pub(super) struct CommandGroup {
     base: u64,
     /// The state after the last one.
     catalog: Arc<Catalog>,
-    records: Vec<AnyRecord>,
+    records: Vec<Record>,
     bytes: usize,
     members: Vec<SyncSender<Result<(), ChangeError>>>,
 }
 
 impl CommandGroup {
     /// A group with one change that was decided on `catalog`; none if the change must be committed alone.
-    pub(super) fn start(catalog: &Arc<Catalog>, records: &[AnyRecord]) -> Option<CommandGroup> {
+    pub(super) fn start(catalog: &Arc<Catalog>, records: &[Record]) -> Option<CommandGroup> {
         let (base, catalog) = (catalog.image().version, catalog.clone());
         let mut group = CommandGroup { base, catalog, records: Vec::new(), bytes: 0, members: Vec::new() };
         // The first command of a cluster gets a further record.
@@ -43,13 +44,13 @@ impl CommandGroup {
     }
 
     /// Adds a change. Returns false, and stays as it is, if the records are too many, need their own command or do not apply.
-    pub(super) fn add(&mut self, records: &[AnyRecord]) -> bool {
+    pub(super) fn add(&mut self, records: &[Record]) -> bool {
         if self.records.len() + records.len() > MAX_RECORDS {
             return false;
         }
         let Some(added) = records.iter().map(codec::shared_len).sum::<Option<usize>>() else { return false };
         let (mut catalog, bytes) = (Catalog::clone(&self.catalog), self.bytes + added);
-        if bytes > MAX_BYTES || records.iter().any(|record| catalog.apply_any(record).is_err()) {
+        if bytes > MAX_BYTES || records.iter().any(|record| catalog.apply(record).is_err()) {
             return false;
         }
         (self.catalog, self.bytes) = (Arc::new(catalog), bytes);
@@ -72,7 +73,7 @@ impl CommandGroup {
     /// Calls `propose` with the base version and the records, and passes its outcome to the members.
     pub(super) fn commit(
         self,
-        propose: impl FnOnce(u64, Vec<AnyRecord>) -> Result<(), ChangeError>,
+        propose: impl FnOnce(u64, Vec<Record>) -> Result<(), ChangeError>,
     ) -> Result<(), ChangeError> {
         let outcome = propose(self.base, self.records);
         for member in self.members {

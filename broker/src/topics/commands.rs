@@ -12,7 +12,6 @@ use jackdaw_broker_core::config::{Config, TopicConfig, internal_topics};
 use jackdaw_broker_core::controller::deleted_topics::{self, BestCopies, DeletedTopicError};
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
 use jackdaw_broker_core::controller::size_rule;
-use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::catalog::{
     AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
 };
@@ -56,22 +55,19 @@ impl Topics {
 
     /// Commits the records among `results`, or only checks them, and waits for their publication. Fails the results that did not
     /// take effect.
-    fn commit_results<R: Clone + Into<AnyRecord>, E: From<NotChanged>>(
+    fn commit_results<E: From<NotChanged>>(
         &self,
         writer: Writer<'_>,
-        results: &mut [Result<R, E>],
+        results: &mut [Result<Record, E>],
         validate_only: bool,
     ) {
-        let mut records: Vec<AnyRecord> = results.iter().flatten().cloned().map(Into::into).collect();
-        let elrs = records
-            .iter()
-            .filter_map(AnyRecord::released)
-            .flat_map(|record| initial_elrs(writer.catalog.image(), record));
+        let mut records: Vec<Record> = results.iter().flatten().cloned().collect();
+        let elrs = records.iter().flat_map(|record| initial_elrs(writer.catalog.image(), record));
         // More could exceed the size of a command.
-        let elrs = Vec::from_iter(elrs.take(REPORTED_AT_ONCE).map(AnyRecord::from));
+        let elrs = Vec::from_iter(elrs.take(REPORTED_AT_ONCE));
         records.extend(elrs);
         let checked = if validate_only {
-            let checked = growth::check_any(writer.catalog.image(), &records, &self.store.config.load().memory);
+            let checked = growth::check(writer.catalog.image(), &records, &self.store.config.load().memory);
             checked.map_err(|error| ChangeError::from(error).into())
         } else {
             self.check_room(&records).map_err(NotChanged::from)
@@ -90,9 +86,9 @@ impl Topics {
 
     /// Refuses new partitions that only this broker would have while every log directory is full, before anything of them is
     /// written down.
-    fn check_room(&self, records: &[AnyRecord]) -> Result<(), String> {
+    fn check_room(&self, records: &[Record]) -> Result<(), String> {
         let has_room = |flusher: &Arc<Flusher>| flusher.dir().is_online() && !flusher.dir().is_full();
-        if !records.iter().filter_map(AnyRecord::released).any(|record| self.is_needed_for(record))
+        if !records.iter().any(|record| self.is_needed_for(record))
             || self.hosting.dirs.iter().any(has_room)
             || !self.hosting.dirs.iter().any(|flusher| flusher.dir().is_full())
         {
@@ -219,7 +215,7 @@ impl Topics {
     fn alter_deleted(
         &self,
         validate_only: bool,
-        decide: impl FnOnce(&Catalog) -> Result<AnyRecord, DeletedTopicError>,
+        decide: impl FnOnce(&Catalog) -> Result<Record, DeletedTopicError>,
     ) -> Result<(), DeletedTopicError> {
         let writer = self.store.join();
         let mut result = decide(&writer.catalog);

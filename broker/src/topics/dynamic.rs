@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::config::dynamic;
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, TopicConfig, size_rule};
-use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::NotChanged;
 use jackdaw_broker_core::metadata::image::{Configs, Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
@@ -58,10 +57,10 @@ impl Topics {
             // First, and by themselves: they may be more than one command holds.
             if !struck_off.is_empty() {
                 self.store
-                    .commit(writer, AnyRecord::list(&struck_off))
+                    .commit(writer, struck_off)
                     .map_err(|error| AlterBrokerConfigsError::Storage(error.into()))?;
             }
-            let changed = Record::BrokerConfigsChanged { broker, configs: after }.into();
+            let changed = Record::BrokerConfigsChanged { broker, configs: after };
             self.store.commit(writer, vec![changed]).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))
         })
     }
@@ -105,7 +104,7 @@ impl Topics {
             if configs == before {
                 return Ok(());
             }
-            let changed = record(configs).into();
+            let changed = record(configs);
             self.store.commit(writer, vec![changed]).map_err(|error| AlterConfigsError::Storage(error.into()))
         })
     }

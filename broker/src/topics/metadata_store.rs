@@ -15,7 +15,7 @@ use jackdaw_broker_core::controller::balancer::{Change, Decision};
 use jackdaw_broker_core::controller::log_election::defer_unclean_elections;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::{AnyRecord, codec, copy_ids, growth, machine, record_versions};
+use jackdaw_broker_core::metadata::{codec, copy_ids, growth, machine, record_versions};
 use tokio::sync::Semaphore;
 
 use super::command_group::CommandGroup;
@@ -75,29 +75,26 @@ impl MetadataStore {
     /// the change is applied. Fencing and ISR changes use this, because publication may wait for a data disk.
     ///
     /// The state may include changes that are never committed, so `decide` must keep nothing of it outside its result.
-    pub(crate) fn change<R: Into<AnyRecord>, T>(
-        &self,
-        decide: impl FnOnce(&Catalog) -> (Vec<R>, T),
-    ) -> Result<T, ChangeError> {
+    pub(crate) fn change<T>(&self, decide: impl FnOnce(&Catalog) -> (Vec<Record>, T)) -> Result<T, ChangeError> {
         self.change_with(self.join(), decide)
     }
 
     /// Like [`MetadataStore::change`], on committed state, which `decide` may keep.
-    pub(crate) fn change_committed<R: Into<AnyRecord>, T>(
+    pub(crate) fn change_committed<T>(
         &self,
-        decide: impl FnOnce(&Catalog) -> (Vec<R>, T),
+        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T),
     ) -> Result<T, ChangeError> {
         self.change_with(self.lock(), decide)
     }
 
-    fn change_with<R: Into<AnyRecord>, T>(
+    fn change_with<T>(
         &self,
         writer: Writer<'_>,
-        decide: impl FnOnce(&Catalog) -> (Vec<R>, T),
+        decide: impl FnOnce(&Catalog) -> (Vec<Record>, T),
     ) -> Result<T, ChangeError> {
         let writer = self.check_active(writer)?;
         let (records, result) = decide(&writer.catalog);
-        self.finish(writer, records.into_iter().map(Into::into).collect())??;
+        self.finish(writer, records)??;
         Ok(result)
     }
 
@@ -111,7 +108,7 @@ impl MetadataStore {
     ) -> Result<Option<u64>, ChangeError> {
         self.change_committed(|catalog| match copy_ids::is_stale(catalog.image(), change.broker, epoch, base) {
             true => (Vec::new(), None),
-            false => (vec![AnyRecord::CopyIdsChanged(change.clone())], Some(catalog.image().version + 1)),
+            false => (vec![Record::CopyIdsChanged(change.clone())], Some(catalog.image().version + 1)),
         })
     }
 
@@ -119,8 +116,8 @@ impl MetadataStore {
     pub(crate) fn change_balancer(&self, decision: &Decision) -> Result<Option<Change>, ChangeError> {
         self.change_committed(|catalog| {
             let Some(change) = decision.change(catalog.image()) else { return (Vec::new(), None) };
-            let state = AnyRecord::BalancerChanged(change.state.clone());
-            ([AnyRecord::list(&change.records), vec![state]].concat(), Some(change))
+            let state = Record::BalancerChanged(change.state.clone());
+            (change.records.iter().cloned().chain([state]).collect(), Some(change))
         })
     }
 
@@ -161,7 +158,7 @@ impl MetadataStore {
     pub(super) fn finish(
         &self,
         mut writer: Writer<'_>,
-        records: Vec<AnyRecord>,
+        records: Vec<Record>,
     ) -> Result<Result<(), ChangeError>, ChangeError> {
         let mut admitted = (!records.is_empty()).then(|| self.admit(&writer.catalog, records)).transpose();
         if let Ok(Some(records)) = &mut admitted {
@@ -202,27 +199,27 @@ impl MetadataStore {
 
     /// Commits records that were decided on the state of [`MetadataStore::lock`]. They are then durable and applied, but may not be
     /// published yet.
-    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: Vec<AnyRecord>) -> Result<(), ChangeError> {
+    pub(super) fn commit(&self, writer: &mut Writer<'_>, records: Vec<Record>) -> Result<(), ChangeError> {
         let (base, records) = (writer.catalog.image().version, self.admit(&writer.catalog, records)?);
         self.propose(writer, base, records)
     }
 
     /// Like [`MetadataStore::commit`], for state that is already on disk and must load even above the limits.
     pub(super) fn commit_unlimited(&self, writer: &mut Writer<'_>, records: &[Record]) -> Result<(), ChangeError> {
-        let (image, records) = (writer.catalog.image(), AnyRecord::list(records));
-        record_versions::check_any(image, &records, self.node_id, || self.quorum.voters_read())?;
+        let image = writer.catalog.image();
+        record_versions::check(image, records, self.node_id, || self.quorum.voters_read())?;
         let base = image.version;
-        self.propose(writer, base, records)
+        self.propose(writer, base, records.to_vec())
     }
 
     /// Checks a change, and returns the records to commit. Partitions that it would elect uncleanly stay without a leader instead.
-    fn admit(&self, catalog: &Catalog, records: Vec<AnyRecord>) -> Result<Vec<AnyRecord>, ChangeError> {
+    fn admit(&self, catalog: &Catalog, records: Vec<Record>) -> Result<Vec<Record>, ChangeError> {
         // The response to CreateDelegationToken has no field for the reason.
         static LOG: LogThrottle = LogThrottle::new();
         if self.quorum.is_importing() {
             return Err(ChangeError::NotController { leader: None });
         }
-        growth::check_any(catalog.image(), &records, &self.config.load().memory).inspect_err(|error| {
+        growth::check(catalog.image(), &records, &self.config.load().memory).inspect_err(|error| {
             if LOG.is_due(self.clock.coarse_ms()) {
                 tracing::warn!(%error, "rejected a metadata change");
             }
@@ -230,21 +227,20 @@ impl MetadataStore {
         let mut records = defer_unclean_elections(catalog, records);
         // Whichever command is the first marks the cluster as new. Imports and restores do not pass here.
         if let Some(marker) = codec::new_cluster_record(catalog.image()) {
-            records.extend([marker.into(), AnyRecord::SoftDeletionIsDefault]);
+            records.extend([marker, Record::SoftDeletionIsDefault]);
         }
-        record_versions::check_any(catalog.image(), &records, self.node_id, || self.quorum.voters_read())?;
+        record_versions::check(catalog.image(), &records, self.node_id, || self.quorum.voters_read())?;
         Ok(records)
     }
 
     /// Has the quorum apply records that were decided on version `base`, and updates the writer's state.
-    fn propose(&self, writer: &mut Writer<'_>, base: u64, mut records: Vec<AnyRecord>) -> Result<(), ChangeError> {
-        if base == 0 && !records.iter().filter_map(AnyRecord::released).any(is_format_record) {
-            records.insert(0, format_record().into());
+    fn propose(&self, writer: &mut Writer<'_>, base: u64, mut records: Vec<Record>) -> Result<(), ChangeError> {
+        if base == 0 && !records.iter().any(is_format_record) {
+            records.insert(0, format_record());
         }
         // While a reference to the catalog exists, applying a change copies it.
         writer.catalog = Arc::default();
-        let mut commands = records.chunks(machine::records_per_command(&records));
-        let proposed = commands.try_fold(base, |base, records| self.quorum.propose(base, records));
+        let proposed = machine::by_command(&records).try_fold(base, |base, records| self.quorum.propose(base, records));
         writer.catalog = self.quorum.catalog();
         proposed.map(drop)
     }

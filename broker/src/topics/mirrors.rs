@@ -4,7 +4,7 @@ use jackdaw_broker_core::controller::mirrors::{self, MirrorError, Plan, Report, 
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
-use jackdaw_broker_core::metadata::{AnyRecord, growth, record_versions};
+use jackdaw_broker_core::metadata::{growth, record_versions};
 
 use super::Topics;
 use super::commands::check_with;
@@ -70,7 +70,7 @@ impl Topics {
     fn commit_plan(&self, writer: &mut Writer<'_>, plan: &Plan) -> Result<(), ChangeError> {
         for records in &plan.commands {
             let before = writer.catalog.image().clone();
-            self.store.commit(writer, AnyRecord::list(records))?;
+            self.store.commit(writer, records.clone())?;
             log_changes(&before, writer.catalog.image());
         }
         Ok(())

@@ -14,10 +14,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use jackdaw_broker_core::latency::{Histogram, Latencies};
 use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::codec;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine, News};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::record_versions::READS;
 use jackdaw_broker_core::metadata::write_times::WriteTimes;
-use jackdaw_broker_core::metadata::{AnyRecord, codec};
 use jackdaw_quorum::{Disk, Leadership, NoTransport, Observer, Options, ProposeError, Quorum, Transport, Voters};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, Runtime};
@@ -258,11 +259,11 @@ impl MetadataQuorum {
 
     /// Commits write times. They depend on no other metadata, so the caller needs no command lock.
     pub(crate) fn propose_write_times(&self, times: &WriteTimes) -> Result<(), ChangeError> {
-        self.propose(self.version(), &[AnyRecord::WriteTimesReported(times.clone())]).map(drop)
+        self.propose(self.version(), &[Record::WriteTimesReported(times.clone())]).map(drop)
     }
 
     /// Has the records carried out on version `base`, all or none; the version afterwards. Not from a thread of the quorum.
-    pub(super) fn propose(&self, base: u64, records: &[AnyRecord]) -> Result<u64, ChangeError> {
+    pub(super) fn propose(&self, base: u64, records: &[Record]) -> Result<u64, ChangeError> {
         let Node::Voter(quorum) = &self.node else {
             let leader = self.leadership().borrow().leader.and_then(|id| i32::try_from(id).ok());
             return Err(ChangeError::NotController { leader });

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jackdaw_broker_core::config::{Config, ConfigSources, TopicConfig, topic};
-use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::catalog::{ApplyError, Catalog};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_storage::{LogDir, is_directory};
@@ -77,9 +76,7 @@ impl Metadata {
     fn append(&self, base: u64, records: &[Record], now_ms: i64) -> Result<(), MetadataError> {
         match self {
             Metadata::Log(store) => store.append(records, now_ms),
-            Metadata::Quorum(quorum) => {
-                quorum.propose(base, &AnyRecord::list(records)).map(drop).map_err(super::in_store)
-            }
+            Metadata::Quorum(quorum) => quorum.propose(base, records).map(drop).map_err(super::in_store),
         }
     }
 

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::config::ConfigError;
 use jackdaw_broker_core::metadata::catalog::{ApplyError, Catalog};
+use jackdaw_broker_core::metadata::codec::DecodeError;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CLUSTER_METADATA;
-use jackdaw_broker_core::metadata::record::{DecodeError, Record};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::records::{self, Batch, BatchBuilder, BatchError, Codec};
 use jackdaw_storage::{
     Append, AppendError, AppendOptions, Log, LogConfig, LogDir, Origin, ReadError, StorageError, is_directory,

@@ -8,7 +8,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
-use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::catalog::{AddPartitions, AddPartitionsError, CreateTopic};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::record::Record;
@@ -222,7 +221,7 @@ async fn a_start_that_ended_while_it_took_over_a_metadata_log_leaves_the_rest_to
             let quorum = MetadataQuorum::alone(1, &data.join("quorum"), dir.cluster_id()).unwrap();
             quorum.wait_alone().unwrap();
             if taken > 0 {
-                quorum.propose(0, &AnyRecord::list(&records[..taken])).unwrap();
+                quorum.propose(0, &records[..taken]).unwrap();
             }
             quorum.stop();
             dir.close().unwrap();

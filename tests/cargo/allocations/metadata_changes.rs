@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jackdaw_broker_core::config::Config;
+use jackdaw_broker_core::controller::testing::command;
 use jackdaw_broker_core::metadata::access::{AccessChange, DelegationToken, Limit, ScramCredential};
 use jackdaw_broker_core::metadata::growth;
 use jackdaw_broker_core::metadata::image::{Configs, Image};
-use jackdaw_broker_core::metadata::machine::{CommandResult, MetadataMachine, command, result_of};
+use jackdaw_broker_core::metadata::machine::{CommandResult, MetadataMachine, result_of};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_broker_core::quota::Quotas;
 use jackdaw_quorum::{At, Machine};

@@ -12,6 +12,7 @@ use jackdaw_broker_core::config::quorum::host_and_port;
 use jackdaw_broker_core::config::remote::DELETION_HOLD;
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
 use jackdaw_broker_core::controller::recovery;
+use jackdaw_broker_core::metadata::codec;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine};
 use jackdaw_broker_core::metadata::record::Record;
@@ -192,7 +193,7 @@ fn commands(metadata: &mut MetadataMachine, node: i32, now_ms: i64) -> Result<Ve
         return Ok(commands);
     }
     for records in machine::by_command(&partitions).chain([&cluster[..]]) {
-        let command = machine::command(version, records);
+        let command = codec::encode(metadata.catalog().image(), version, records);
         match machine::result_of(&metadata.apply(At::default(), command.clone())) {
             CommandResult::Applied(next) => version = next,
             rejected => return Err(CliError::Failed(format!("cannot update the recovered metadata: {rejected:?}"))),

@@ -8,7 +8,7 @@ use crate::metadata::growth::SharedLimit;
 use crate::metadata::image::{Image, TopicImage};
 use crate::metadata::placement::broker_setting;
 use crate::metadata::record::{PartitionState, Record};
-use crate::metadata::{AnyRecord, NotChanged, backups, deleted_topics, names};
+use crate::metadata::{NotChanged, backups, deleted_topics, names};
 
 /// Bounds the size of a command.
 const PURGED_AT_ONCE: usize = 1_000;
@@ -64,11 +64,11 @@ pub fn is_off_by_default(image: &Image, config: &Config) -> bool {
 }
 
 /// The record that deletes a topic. Internal topics are not kept, because the brokers recreate them at once.
-pub fn deletion(image: &Image, config: &Config, topic: &TopicImage, now_ms: i64) -> AnyRecord {
+pub fn deletion(image: &Image, config: &Config, topic: &TopicImage, now_ms: i64) -> Record {
     if is_enabled(image, config) && !names::is_internal(&topic.name) {
-        AnyRecord::TopicSoftDeleted { id: topic.id, deleted_ms: now_ms }
+        Record::TopicSoftDeleted { id: topic.id, deleted_ms: now_ms }
     } else {
-        Record::TopicRemoved { id: topic.id }.into()
+        Record::TopicRemoved { id: topic.id }
     }
 }
 
@@ -79,7 +79,7 @@ pub fn undeletion(
     name: &str,
     best: &[BestCopies],
     check_configs: &CheckConfigs<'_>,
-) -> Result<AnyRecord, DeletedTopicError> {
+) -> Result<Record, DeletedTopicError> {
     let image = catalog.image();
     let topic = deleted_topics::get(image, id).ok_or(DeletedTopicError::Unknown)?;
     if best.len() != topic.partitions.len() {
@@ -100,7 +100,7 @@ pub fn undeletion(
         let in_bucket = topic.tiered.head(id, index).into_iter().chain(backups::of(&topic.tiered, id, index));
         Some((index, in_bucket.map(|head| head.end).fold(best.truncated_at?.max(0), i64::max)))
     });
-    Ok(AnyRecord::TopicUndeleted { id, name: name.to_owned(), truncated: truncated.collect(), elrs })
+    Ok(Record::TopicUndeleted { id, name: name.to_owned(), truncated: truncated.collect(), elrs })
 }
 
 /// Without a known copy, the running replicas start empty. If none runs, the partition waits for a former eligible one.
@@ -113,8 +113,8 @@ fn elr(image: &Image, partition: &PartitionState, best: &[i32]) -> Vec<i32> {
 }
 
 /// The record that purges a deleted topic before its time.
-pub fn purge(image: &Image, id: Uuid) -> Result<AnyRecord, DeletedTopicError> {
-    deleted_topics::get(image, id).map(|_| AnyRecord::TopicPurged { id }).ok_or(DeletedTopicError::Unknown)
+pub fn purge(image: &Image, id: Uuid) -> Result<Record, DeletedTopicError> {
+    deleted_topics::get(image, id).map(|_| Record::TopicPurged { id }).ok_or(DeletedTopicError::Unknown)
 }
 
 /// The topics to purge now. Deleted topics may take as much of the metadata as existing ones.

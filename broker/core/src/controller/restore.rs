@@ -129,7 +129,7 @@ impl<'a> Restore<'a> {
                 records.push(Record::TieredHeadChanged { id, partition, head });
             }
             if let Some(head) = backups::of(&self.image.tiered, id, partition).cloned() {
-                records.push(Series::Backup(partition).record(id, head));
+                records.push(Record::head_changed(id, Series::Backup(partition), head));
             }
         }
     }

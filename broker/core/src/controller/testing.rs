@@ -5,6 +5,7 @@
 use uuid::Uuid;
 
 use crate::metadata::catalog::Catalog;
+use crate::metadata::codec;
 use crate::metadata::election::{Election, Goal, rules, settle};
 use crate::metadata::image::{Configs, Image, PartitionImage};
 use crate::metadata::record::{ElectionDefaults, Record, Registration};
@@ -70,10 +71,6 @@ impl Cluster {
         self.catalog.apply(record).unwrap();
     }
 
-    pub fn apply_any(&mut self, record: &crate::metadata::AnyRecord) {
-        self.catalog.apply_any(record).unwrap();
-    }
-
     pub fn topic(&mut self, name: &str, assignments: &[&[i32]]) {
         self.apply(&Record::TopicCreated {
             name: name.to_owned(),
@@ -110,4 +107,9 @@ impl Cluster {
             self.apply(&Record::PartitionChanged { id, partition: partition as i32, state: after.state() });
         }
     }
+}
+
+/// The command of `records`, which were decided on version `base`.
+pub fn command(base: u64, records: &[Record]) -> jackdaw_quorum::Command {
+    codec::encode(&Image::default(), base, records)
 }

@@ -112,7 +112,7 @@ pub fn decide(image: &Image, broker: i32, advances: &[Advance]) -> (Vec<Record>,
         Ok(())
     };
     let results = advances.iter().map(apply).collect();
-    let records = changed.into_iter().map(|((id, series), head)| series.record(id, head));
+    let records = changed.into_iter().map(|((id, series), head)| Record::head_changed(id, series, head));
     (records.collect(), results)
 }
 

@@ -15,7 +15,7 @@ use super::placement::{self, PlacementError, State};
 use super::read_only::{self, ReadOnly};
 use super::record::Record;
 use super::tiered::{self, Tiered};
-use super::{AnyRecord, NotChanged, backups, copy_ids, deleted_topics, record_versions, write_times};
+use super::{NotChanged, backups, copy_ids, deleted_topics, record_versions, write_times};
 use crate::config::topic;
 
 /// Producer ids handed to a broker at a time. A crash wastes at most one block.
@@ -217,41 +217,18 @@ impl Catalog {
     }
 
     /// Applies one committed record.
-    pub fn apply_any(&mut self, record: &AnyRecord) -> Result<(), ApplyError> {
-        match record {
-            AnyRecord::Released(record) => self.apply_released(record)?,
-            AnyRecord::BackupChanged { partition: (id, partition), backup } => {
-                self.edit_tiered((*id, *partition), |tiered| tiered.set_backup(*id, *partition, backup.clone()))?;
-            }
-            AnyRecord::StampsChanged(stamps) => self.image.stamps = Arc::new(stamps.clone()),
-            AnyRecord::CopyIdsChanged(change) => copy_ids::apply(&mut self.image, change.clone()),
-            AnyRecord::WriteTimesReported(times) => write_times::record(&mut self.image, times.clone()),
-            AnyRecord::BalancerChanged(state) => self.image.balancer = Arc::new(state.clone()),
-            AnyRecord::SoftDeletionIsDefault => self.image.deleted.is_default = true,
-            AnyRecord::TopicSoftDeleted { id, deleted_ms } => {
-                let topic = self.remove_topic(*id)?;
-                deleted_topics::keep(&mut self.image, &topic, *deleted_ms);
-            }
-            AnyRecord::TopicUndeleted { id, name, elrs, truncated } => {
-                self.undelete_topic(*id, name.as_str().into(), elrs, truncated)?
-            }
-            AnyRecord::TopicPurged { id } => {
-                deleted_topics::purge(&mut self.image, *id).ok_or(ApplyError::UnknownTopic(*id))?;
-                self.forget_topic_id(*id);
-            }
-        }
+    pub fn apply(&mut self, record: &Record) -> Result<(), ApplyError> {
+        self.change_image(record)?;
         let generation = record_versions::of_command(&self.image, std::slice::from_ref(record));
         self.image.generation = self.image.generation.max(generation);
-        if !matches!(
-            record,
-            AnyRecord::WriteTimesReported(_) | AnyRecord::BalancerChanged(_) | AnyRecord::SoftDeletionIsDefault
-        ) {
+        if !matches!(record, Record::WriteTimesReported(_) | Record::BalancerChanged(_) | Record::SoftDeletionIsDefault)
+        {
             self.image.version += 1;
         }
         Ok(())
     }
 
-    fn apply_released(&mut self, record: &Record) -> Result<(), ApplyError> {
+    fn change_image(&mut self, record: &Record) -> Result<(), ApplyError> {
         match record {
             Record::TopicCreated { name, id, assignments, configs } => {
                 let is_id_used =
@@ -335,6 +312,25 @@ impl Catalog {
                 self.edit_tiered((*id, *partition), |tiered| tiered.set_head(*id, *partition, head.clone()))?;
             }
             Record::TieredOwnerChanged { owner } => self.image.tiered.owner = *owner,
+            Record::BackupChanged { partition: (id, partition), backup } => {
+                self.edit_tiered((*id, *partition), |tiered| tiered.set_backup(*id, *partition, backup.clone()))?;
+            }
+            Record::StampsChanged(stamps) => self.image.stamps = Arc::new(stamps.clone()),
+            Record::CopyIdsChanged(change) => copy_ids::apply(&mut self.image, change.clone()),
+            Record::WriteTimesReported(times) => write_times::record(&mut self.image, times.clone()),
+            Record::BalancerChanged(state) => self.image.balancer = Arc::new(state.clone()),
+            Record::SoftDeletionIsDefault => self.image.deleted.is_default = true,
+            Record::TopicSoftDeleted { id, deleted_ms } => {
+                let topic = self.remove_topic(*id)?;
+                deleted_topics::keep(&mut self.image, &topic, *deleted_ms);
+            }
+            Record::TopicUndeleted { id, name, elrs, truncated } => {
+                self.undelete_topic(*id, name.as_str().into(), elrs, truncated)?
+            }
+            Record::TopicPurged { id } => {
+                deleted_topics::purge(&mut self.image, *id).ok_or(ApplyError::UnknownTopic(*id))?;
+                self.forget_topic_id(*id);
+            }
         }
         Ok(())
     }

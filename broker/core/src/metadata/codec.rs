@@ -1,5 +1,8 @@
 //! The stored form of commands, and of the parts of a [`snapshot`](super::snapshot) that differ from the image.
 //!
+//! A record is a JSON object with its `type` and a version `v`. Unknown fields are skipped, so that a later release may add some.
+//! An unknown type or a higher version is an error, because skipping a change would lose it.
+//!
 //! Earlier releases stop at an unknown record, skip an unknown field and drop it from their snapshots, and refuse to start with
 //! an unknown feature above level 0. So some metadata was released in forms that do not name it. Only this file knows them.
 //!
@@ -24,13 +27,15 @@ use uuid::Uuid;
 
 use super::features::{ELR_VERSION, Feature};
 use super::image::Image;
-use super::record::{self, DecodeError, Record, versioned};
+use super::record::Record;
 use super::stamps::Stamps;
 use super::tiered::{Backup, Extent, Head, Owner, Series, Tiered};
-use super::{AnyRecord, balancer, copy_ids, write_times};
+use super::{balancer, copy_ids, write_times};
 
 /// The version of commands that this release writes, and the highest it reads.
 const VERSION: u16 = 0;
+/// The same for records.
+const RECORD_VERSION: u16 = 0;
 const STAMPS_NODE: i32 = i32::MIN;
 const STAMPS_DIR: &str = "bucket-stamps";
 const NEW_CLUSTER: &str = "jackdaw.balancer.heals";
@@ -51,6 +56,31 @@ struct Envelope<R> {
     soft_deletion_is_default: bool,
 }
 
+#[derive(Serialize)]
+struct Versioned<'a> {
+    #[serde(flatten)]
+    record: &'a Record,
+    v: u16,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    r#type: String,
+    v: u16,
+}
+
+/// A stored record that this release cannot read.
+#[derive(Debug, thiserror::Error)]
+pub enum DecodeError {
+    #[error("cannot parse a metadata record: {0}")]
+    Malformed(#[from] serde_json::Error),
+    #[error(
+        "metadata record '{kind}' has version {version}, this release reads up to {RECORD_VERSION}: \
+         start the release that wrote it, or a later one"
+    )]
+    TooNew { kind: String, version: u16 },
+}
+
 /// A command that this release cannot read.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CommandError {
@@ -63,7 +93,7 @@ pub(super) enum CommandError {
 }
 
 /// The command of `records`, which were decided on version `base`. Only copy ids need `image`, the metadata of that version.
-pub fn encode(image: &Image, base: u64, records: &[AnyRecord]) -> Command {
+pub fn encode(image: &Image, base: u64, records: &[Record]) -> Command {
     let mut out = Envelope {
         v: VERSION,
         base,
@@ -75,15 +105,15 @@ pub fn encode(image: &Image, base: u64, records: &[AnyRecord]) -> Command {
     };
     let carrier;
     match records {
-        [AnyRecord::WriteTimesReported(times)] => (out.base, out.write_times) = (u64::MAX, Some(times.clone())),
-        [AnyRecord::CopyIdsChanged(change)] => {
+        [Record::WriteTimesReported(times)] => (out.base, out.write_times) = (u64::MAX, Some(times.clone())),
+        [Record::CopyIdsChanged(change)] => {
             let dirs = image.log_dirs.get(&change.broker).cloned().unwrap_or_default();
-            carrier = AnyRecord::Released(Record::LogDirsChanged { broker: change.broker, dirs });
+            carrier = Record::LogDirsChanged { broker: change.broker, dirs };
             (out.records, out.copy_ids) = (vec![StoredRecord(&carrier)], Some(change.clone()));
         }
         _ => records.iter().for_each(|record| match record {
-            AnyRecord::BalancerChanged(state) => out.balancer = Some(state.clone()),
-            AnyRecord::SoftDeletionIsDefault => out.soft_deletion_is_default = true,
+            Record::BalancerChanged(state) => out.balancer = Some(state.clone()),
+            Record::SoftDeletionIsDefault => out.soft_deletion_is_default = true,
             _ => out.records.push(StoredRecord(record)),
         }),
     }
@@ -94,55 +124,62 @@ pub fn encode(image: &Image, base: u64, records: &[AnyRecord]) -> Command {
 }
 
 /// The version that a command applies to, unless it applies to any, and its records.
-pub(super) fn decode(command: &Command) -> Result<(Option<u64>, Vec<AnyRecord>), CommandError> {
+pub(super) fn decode(command: &Command) -> Result<(Option<u64>, Vec<Record>), CommandError> {
     match serde_json::from_str::<Envelope<&RawValue>>(&command.0)? {
         Envelope { v, .. } if v > VERSION => Err(CommandError::TooNew(v)),
-        Envelope { write_times: Some(times), .. } => Ok((None, vec![AnyRecord::WriteTimesReported(times)])),
-        Envelope { base, copy_ids: Some(change), .. } => Ok((Some(base), vec![AnyRecord::CopyIdsChanged(change)])),
+        Envelope { write_times: Some(times), .. } => Ok((None, vec![Record::WriteTimesReported(times)])),
+        Envelope { base, copy_ids: Some(change), .. } => Ok((Some(base), vec![Record::CopyIdsChanged(change)])),
         Envelope { base, records, balancer, soft_deletion_is_default, .. } => {
-            let records = records.iter().map(|raw| decode_record(raw.get().as_bytes()));
-            let state = balancer.map(|state| Ok(AnyRecord::BalancerChanged(state)));
-            let default = soft_deletion_is_default.then_some(Ok(AnyRecord::SoftDeletionIsDefault));
+            let records = records.iter().map(|raw| Record::decode(raw.get().as_bytes()));
+            let state = balancer.map(|state| Ok(Record::BalancerChanged(state)));
+            let default = soft_deletion_is_default.then_some(Ok(Record::SoftDeletionIsDefault));
             Ok((Some(base), records.chain(state).chain(default).collect::<Result<_, _>>()?))
         }
     }
 }
 
-fn decode_record(bytes: &[u8]) -> Result<AnyRecord, DecodeError> {
-    Record::decode(bytes).map(AnyRecord::from).or_else(|error| record::decode(bytes).map_err(|_| error))
+impl Record {
+    /// The stored form of the record alone. Panics if the record is stored as a field of its command.
+    pub fn encode(&self) -> Vec<u8> {
+        serde_json::to_vec(&StoredRecord(self)).expect("the record is not a field of its command")
+    }
+
+    /// Reads what [`encode`](Record::encode) wrote.
+    pub fn decode(bytes: &[u8]) -> Result<Record, DecodeError> {
+        let header: Header = serde_json::from_slice(bytes)?;
+        if header.v > RECORD_VERSION {
+            return Err(DecodeError::TooNew { kind: header.r#type, version: header.v });
+        }
+        Ok(match serde_json::from_slice(bytes)? {
+            Record::TieredHeadChanged { id, partition: index @ ..0, head } => {
+                Record::BackupChanged { partition: (id, !index), backup: Backup::decode(head) }
+            }
+            Record::LogDirsChanged { broker: STAMPS_NODE, dirs } => Record::StampsChanged(Stamps::decode(&dirs)),
+            record => record,
+        })
+    }
 }
 
 /// The bytes that `record` adds to a command; none if it cannot share a command with other changes.
-pub fn shared_len(record: &AnyRecord) -> Option<usize> {
+pub fn shared_len(record: &Record) -> Option<usize> {
     serde_json::to_vec(&StoredRecord(record)).ok().map(|bytes| bytes.len())
 }
 
 /// An element of [`Envelope::records`]. It fails to serialize if the record has a field of the envelope instead.
-struct StoredRecord<'a>(&'a AnyRecord);
+struct StoredRecord<'a>(&'a Record);
 
 impl Serialize for StoredRecord<'_> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let released = match self.0 {
-            AnyRecord::Released(record) => record,
-            AnyRecord::BackupChanged { partition: (id, index), backup } => {
-                &Series::Backup(*index).record(*id, backup.encode())
-            }
-            AnyRecord::StampsChanged(stamps) => &Record::LogDirsChanged { broker: STAMPS_NODE, dirs: stamps.encode() },
-            named => return versioned(named).serialize(to),
+        let record = match self.0 {
+            Record::BackupChanged { partition: (id, index), backup } => &Record::TieredHeadChanged {
+                id: *id,
+                partition: Series::Backup(*index).encode(),
+                head: backup.encode(),
+            },
+            Record::StampsChanged(stamps) => &Record::LogDirsChanged { broker: STAMPS_NODE, dirs: stamps.encode() },
+            record => record,
         };
-        versioned(released).serialize(to)
-    }
-}
-
-impl From<Record> for AnyRecord {
-    fn from(record: Record) -> AnyRecord {
-        match record {
-            Record::TieredHeadChanged { id, partition: index @ ..0, head } => {
-                AnyRecord::BackupChanged { partition: (id, !index), backup: Backup::decode(head) }
-            }
-            Record::LogDirsChanged { broker: STAMPS_NODE, dirs } => AnyRecord::StampsChanged(Stamps::decode(&dirs)),
-            record => AnyRecord::Released(record),
-        }
+        Versioned { record, v: RECORD_VERSION }.serialize(to)
     }
 }
 
@@ -182,11 +219,6 @@ impl Series {
             Series::Backup(partition) => !partition,
             Series::Tiered(partition) => partition,
         }
-    }
-
-    /// The record that replaces the head of this series, for the released functions that return a [`Record`].
-    pub fn record(self, topic: Uuid, head: Head) -> Record {
-        Record::TieredHeadChanged { id: topic, partition: self.encode(), head }
     }
 }
 

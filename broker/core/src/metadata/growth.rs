@@ -11,8 +11,7 @@ use super::footprint::{acl, configs, credential, mirror, quota, resource, token}
 use super::image::{Configs, Image};
 use super::mirrors::Mirror;
 use super::record::Record;
-use super::{AnyRecord, deleted_topics, names};
-pub use crate::compat::records::check_growth as check;
+use super::{deleted_topics, names};
 use crate::config::MemoryLimits;
 
 /// The most renewers that a delegation token can have.
@@ -163,23 +162,22 @@ impl SharedLimit {
 ///
 /// # Errors
 /// The first limit that the change would exceed.
-pub fn check_any(image: &Image, records: &[AnyRecord], limits: &MemoryLimits) -> Result<(), OverLimit> {
+pub fn check(image: &Image, records: &[Record], limits: &MemoryLimits) -> Result<(), OverLimit> {
     let limit = limits.metadata_bytes_per_type;
     let mut changes: BTreeMap<EntryType, (usize, usize)> = BTreeMap::new();
     let mut new_partitions = 0;
     for record in records {
-        if let AnyRecord::TopicUndeleted { id, .. } = record
-            && let Some(topic) = deleted_topics::get(image, *id)
-        {
-            new_partitions += topic.partitions.len();
-            changes.entry(EntryType::TopicConfig).or_default().1 += configs(&topic.configs);
-        }
-        let Some(record) = record.released() else { continue };
         match record {
             // The coordinators need their topics, however full the cluster is.
             Record::TopicCreated { name, .. } if names::is_internal(name) => continue,
             Record::TopicCreated { assignments, .. } | Record::PartitionsAdded { assignments, .. } => {
                 new_partitions += assignments.len();
+            }
+            Record::TopicUndeleted { id, .. } => {
+                if let Some(topic) = deleted_topics::get(image, *id) {
+                    new_partitions += topic.partitions.len();
+                    changes.entry(EntryType::TopicConfig).or_default().1 += configs(&topic.configs);
+                }
             }
             Record::AccessChanged { change: AccessChange::DelegationToken { id, token: Some(new) } }
                 if !image.access.tokens.contains_key(id) =>

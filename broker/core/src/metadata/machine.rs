@@ -15,8 +15,7 @@ use uuid::Uuid;
 use super::access::{AccessChange, ScramUsers};
 use super::catalog::Catalog;
 use super::record::Record;
-use super::{AnyRecord, codec, snapshot};
-pub use crate::compat::records::{by_command, command};
+use super::{codec, snapshot};
 
 /// Partitions that one command changes.
 const CHANGES_AT_ONCE: usize = 1_000;
@@ -33,17 +32,17 @@ pub enum CommandResult {
     Refused(String),
 }
 
-/// How many records of a change go into each command. Partitions that change are many when a broker comes or goes, and
+/// Splits the records of a change into commands. Partitions that change are many when a broker comes or goes, and
 /// each stands for itself: all in one command, they would keep the quorum from its heartbeats, and might not fit into its
 /// log. All else is carried out whole: also where one partition changes twice, since both changes were decided on one state, and
 /// may name two leaders for one epoch.
-pub fn records_per_command(records: &[AnyRecord]) -> usize {
+pub fn by_command(records: &[Record]) -> impl Iterator<Item = &[Record]> {
     let mut changed = HashSet::new();
-    let stand_alone = records.iter().all(|record| match record.released() {
-        Some(Record::PartitionChanged { id, partition, .. }) => changed.insert((*id, *partition)),
+    let stand_alone = records.iter().all(|record| match record {
+        Record::PartitionChanged { id, partition, .. } => changed.insert((*id, *partition)),
         _ => false,
     });
-    if stand_alone { CHANGES_AT_ONCE } else { records.len().max(1) }
+    records.chunks(if stand_alone { CHANGES_AT_ONCE } else { records.len().max(1) })
 }
 
 /// Reads an answer of the machine.
@@ -94,7 +93,7 @@ impl MetadataMachine {
         let mut touched = Touched::default();
         for record in &records {
             touched.note(record);
-            if let Err(error) = catalog.apply_any(record) {
+            if let Err(error) = catalog.apply(record) {
                 tracing::error!(%error, "skipping a metadata change that does not apply to the current state");
                 if let Some(before) = before {
                     *catalog = before;
@@ -161,25 +160,13 @@ pub struct Touched {
 }
 
 impl Touched {
-    fn note(&mut self, record: &AnyRecord) {
-        let record = match record {
-            AnyRecord::Released(record) => record,
-            AnyRecord::BackupChanged { .. }
-            | AnyRecord::StampsChanged(_)
-            | AnyRecord::CopyIdsChanged(_)
-            | AnyRecord::WriteTimesReported(_)
-            | AnyRecord::BalancerChanged(_)
-            | AnyRecord::SoftDeletionIsDefault
-            | AnyRecord::TopicPurged { .. } => return,
-            AnyRecord::TopicSoftDeleted { id, .. } | AnyRecord::TopicUndeleted { id, .. } => {
-                self.topics.insert(*id);
-                return;
-            }
-        };
+    fn note(&mut self, record: &Record) {
         match record {
             Record::TopicCreated { id, .. }
             | Record::PartitionsAdded { id, .. }
             | Record::TopicRemoved { id }
+            | Record::TopicSoftDeleted { id, .. }
+            | Record::TopicUndeleted { id, .. }
             | Record::LeaderEpochsRaised { id, .. }
             | Record::PartitionChanged { id, .. }
             | Record::MirrorTopicChanged { id, .. }
@@ -195,7 +182,24 @@ impl Touched {
             Record::AccessChanged { change: AccessChange::ScramCredential { user, mechanism, credential: None } } => {
                 self.removed_credentials.insert((user.clone(), mechanism.clone()));
             }
-            _ => {}
+            Record::BrokerConfigsChanged { .. }
+            | Record::GroupConfigsChanged { .. }
+            | Record::ClientMetricsChanged { .. }
+            | Record::ProducerIdsAllocated { .. }
+            | Record::FeatureLevelChanged { .. }
+            | Record::BrokerCordoned { .. }
+            | Record::LogDirsChanged { .. }
+            | Record::AccessChanged { .. }
+            | Record::MirrorChanged { .. }
+            | Record::TieredHeadChanged { .. }
+            | Record::TieredOwnerChanged { .. }
+            | Record::TopicPurged { .. }
+            | Record::BackupChanged { .. }
+            | Record::StampsChanged(_)
+            | Record::CopyIdsChanged(_)
+            | Record::WriteTimesReported(_)
+            | Record::BalancerChanged(_)
+            | Record::SoftDeletionIsDefault => {}
         }
     }
 }

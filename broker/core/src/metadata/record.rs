@@ -1,22 +1,21 @@
-//! The changes that metadata can go through: one record is one change, and replaying them is the only way state comes
-//! to be. On disk a record is a JSON object with its `type` and a version `v`; unknown fields are skipped, so that a
-//! later release may add some, and an unknown type or a higher version is refused, because skipping a change would
-//! lose it.
+//! The changes of the metadata. One record is one change, and applying records is the only way in which the state changes.
+//! [`codec`](super::codec) has their stored forms.
 
 use std::collections::BTreeMap;
 
-use serde::de::DeserializeOwned;
+use jackdaw_protocol::PartitionId;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::access::AccessChange;
 use super::mirrors::{Mirror, MirrorTopic};
-use super::tiered::{Head as TieredHead, Owner};
+use super::stamps::Stamps;
+use super::tiered::{Backup, Head as TieredHead, Owner, Series};
+use super::write_times::WriteTimes;
+use super::{balancer, copy_ids};
 
-/// The version that this release writes, and the highest it reads.
-const VERSION: u16 = 0;
-
-/// One change of the metadata. This type is released, so new kinds of changes are added to the internal `AnyRecord`.
+/// One change of the metadata. A variant is stored under its name and those of its fields, so they never change. The codec
+/// stores the skipped variants in other forms.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum Record {
@@ -78,6 +77,43 @@ pub enum Record {
     TieredHeadChanged { id: Uuid, partition: i32, head: TieredHead },
     /// The cluster's claim to the object store from now on.
     TieredOwnerChanged { owner: Owner },
+    /// The topic is deleted, and can be undeleted until it is purged.
+    TopicSoftDeleted { id: Uuid, deleted_ms: i64 },
+    /// A deleted topic returns, with the ELR of each partition and the end offsets of those that may lack their last records.
+    TopicUndeleted { id: Uuid, name: String, elrs: Vec<Vec<i32>>, truncated: Vec<(i32, i64)> },
+    /// A deleted topic can no longer be undeleted.
+    TopicPurged { id: Uuid },
+    /// The new state of a partition's backup.
+    #[serde(skip)]
+    BackupChanged { partition: PartitionId, backup: Backup },
+    /// The cluster's new stamps in the object store.
+    #[serde(skip)]
+    StampsChanged(Stamps),
+    /// The current copies of a broker's logs. It is the only record of its command.
+    #[serde(skip)]
+    CopyIdsChanged(copy_ids::Change),
+    /// The last writes of log directories. It is the only record of its command, which applies to any version of the image and
+    /// does not advance it.
+    #[serde(skip)]
+    WriteTimesReported(WriteTimes),
+    /// The balancer's new state. It applies after the other records of its command, and does not advance the image's version.
+    #[serde(skip)]
+    BalancerChanged(balancer::State),
+    /// Ends the first command of a new cluster, and does not advance the image's version.
+    #[serde(skip)]
+    SoftDeletionIsDefault,
+}
+
+impl Record {
+    /// The record that replaces the head of a partition's tiered records or of its backup.
+    pub fn head_changed(topic: Uuid, series: Series, head: TieredHead) -> Record {
+        match series {
+            Series::Tiered(partition) => Record::TieredHeadChanged { id: topic, partition, head },
+            Series::Backup(partition) => {
+                Record::BackupChanged { partition: (topic, partition), backup: Backup { head, deleted: None } }
+            }
+        }
+    }
 }
 
 /// A partition as a record tells of it.
@@ -161,55 +197,6 @@ impl ElectionDefaults {
         let min_insync_replicas = other.map_or(self.min_insync_replicas, |other| self.min_insync_replicas.min(other));
         ElectionDefaults { min_insync_replicas, ..self }
     }
-}
-
-#[derive(Serialize)]
-struct Versioned<R> {
-    #[serde(flatten)]
-    record: R,
-    v: u16,
-}
-
-#[derive(Deserialize)]
-struct Head {
-    r#type: String,
-    v: u16,
-}
-
-/// A stored record that this release cannot take.
-#[derive(Debug, thiserror::Error)]
-pub enum DecodeError {
-    #[error("cannot parse a metadata record: {0}")]
-    Malformed(#[from] serde_json::Error),
-    #[error(
-        "metadata record '{kind}' has version {version}, this release reads up to {VERSION}: \
-         start the release that wrote it, or a later one"
-    )]
-    TooNew { kind: String, version: u16 },
-}
-
-impl Record {
-    /// The bytes to store.
-    pub fn encode(&self) -> Vec<u8> {
-        serde_json::to_vec(&versioned(self)).expect("records are maps of strings and numbers")
-    }
-
-    /// Reads what [`encode`](Record::encode) wrote.
-    pub fn decode(bytes: &[u8]) -> Result<Record, DecodeError> {
-        decode(bytes)
-    }
-}
-
-pub(super) fn versioned(record: impl Serialize) -> impl Serialize {
-    Versioned { record, v: VERSION }
-}
-
-pub(super) fn decode<R: DeserializeOwned>(bytes: &[u8]) -> Result<R, DecodeError> {
-    let head: Head = serde_json::from_slice(bytes)?;
-    if head.v > VERSION {
-        return Err(DecodeError::TooNew { kind: head.r#type, version: head.v });
-    }
-    Ok(serde_json::from_slice(bytes)?)
 }
 
 #[cfg(test)]

@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use super::image::Image;
 use super::mirrors::MirrorState;
 use super::record::Record;
-use super::{AnyRecord, backups, deleted_topics, tiered};
-pub use crate::compat::records::check_versions as check;
+use super::{backups, deleted_topics, tiered};
 use crate::config::protection;
 use crate::config::remote::BACKUP;
 
@@ -34,10 +33,10 @@ pub struct Unread {
 }
 
 /// The generation that a command needs. `image` is the metadata before or after it.
-pub(super) fn of_command(image: &Image, records: &[AnyRecord]) -> u16 {
+pub(super) fn of_command(image: &Image, records: &[Record]) -> u16 {
     let is_tiered = |id| image.topic_by_id(id).is_some_and(|topic| tiered::is_enabled(&topic.configs));
     let mut created_tiered = None;
-    let tiers_mirror = records.iter().filter_map(AnyRecord::released).any(|record| match record {
+    let tiers_mirror = records.iter().any(|record| match record {
         Record::TopicCreated { id, configs, .. } => {
             created_tiered = tiered::is_enabled(configs).then_some(*id);
             false
@@ -54,19 +53,7 @@ pub(super) fn of_command(image: &Image, records: &[AnyRecord]) -> u16 {
 }
 
 /// The generation that a record came with.
-fn generation(record: &AnyRecord) -> u16 {
-    let record = match record {
-        AnyRecord::Released(record) => record,
-        AnyRecord::BackupChanged { .. } => return backups::GENERATION,
-        AnyRecord::TopicSoftDeleted { .. } | AnyRecord::TopicUndeleted { .. } | AnyRecord::TopicPurged { .. } => {
-            return deleted_topics::GENERATION;
-        }
-        AnyRecord::SoftDeletionIsDefault
-        | AnyRecord::StampsChanged(_)
-        | AnyRecord::CopyIdsChanged(_)
-        | AnyRecord::WriteTimesReported(_)
-        | AnyRecord::BalancerChanged(_) => return 0,
-    };
+fn generation(record: &Record) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
@@ -87,7 +74,33 @@ fn generation(record: &AnyRecord) -> u16 {
         {
             4
         }
-        _ => 0,
+        Record::BackupChanged { .. } => backups::GENERATION,
+        Record::TopicSoftDeleted { .. } | Record::TopicUndeleted { .. } | Record::TopicPurged { .. } => {
+            deleted_topics::GENERATION
+        }
+        Record::TopicCreated { .. }
+        | Record::PartitionsAdded { .. }
+        | Record::PartitionChanged { .. }
+        | Record::LeaderEpochsRaised { .. }
+        | Record::TopicRemoved { .. }
+        | Record::TopicConfigsChanged { .. }
+        | Record::BrokerConfigsChanged { .. }
+        | Record::GroupConfigsChanged { .. }
+        | Record::ProducerIdsAllocated { .. }
+        | Record::FeatureLevelChanged { .. }
+        | Record::BrokerStarted { .. }
+        | Record::BrokerRegistered { .. }
+        | Record::BrokerFenced { .. }
+        | Record::BrokerUnfenced { .. }
+        | Record::BrokerInControlledShutdown { .. }
+        | Record::BrokerCordoned { .. }
+        | Record::BrokerUnregistered { .. }
+        | Record::LogDirsChanged { .. }
+        | Record::StampsChanged(_)
+        | Record::CopyIdsChanged(_)
+        | Record::WriteTimesReported(_)
+        | Record::BalancerChanged(_)
+        | Record::SoftDeletionIsDefault => 0,
     }
 }
 
@@ -107,13 +120,13 @@ pub fn of(image: &Image) -> u16 {
 
 /// Whether all nodes can read the records. Brokers have said it when they registered, `voters` when they answered node `own`,
 /// which decides.
-pub fn check_any(
+pub fn check(
     image: &Image,
-    records: &[AnyRecord],
+    records: &[Record],
     own: i32,
     voters: impl FnOnce() -> BTreeMap<i32, Option<u16>>,
 ) -> Result<(), Unread> {
-    if records.iter().filter_map(AnyRecord::released).any(|record| begins_rewind(image, record)) {
+    if records.iter().any(|record| begins_rewind(image, record)) {
         return check_rewind(image, own, voters());
     }
     let needed = of_command(image, records);

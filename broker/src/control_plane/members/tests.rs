@@ -2,8 +2,8 @@
 
 use std::sync::mpsc;
 
+use jackdaw_broker_core::controller::testing::command;
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
-use jackdaw_broker_core::metadata::machine::command;
 
 use super::*;
 use crate::testing::TestBroker;

@@ -2,8 +2,8 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use jackdaw_broker_core::controller::testing::command;
 use jackdaw_broker_core::metadata::catalog::{CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK};
-use jackdaw_broker_core::metadata::machine::command;
 use uuid::Uuid;
 
 use super::*;

@@ -9,11 +9,11 @@ use jackdaw_balancer::status::{Disk, Status};
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::balancer::loads::{Loads, PartitionReport, Report};
 use jackdaw_broker_core::controller::balancer::{Balancer, Change, Decision, Settings};
+use jackdaw_broker_core::metadata::codec;
 use jackdaw_broker_core::metadata::election::{Election, Goal, settle};
 use jackdaw_broker_core::metadata::image::{Configs, Image};
 use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachine};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record, Registration};
-use jackdaw_broker_core::metadata::{AnyRecord, codec};
 use jackdaw_quorum::{At, Command, Machine};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -67,7 +67,7 @@ impl Cluster {
     }
 
     pub(crate) fn apply(&mut self, records: &[Record]) {
-        self.commit(machine::command(self.image().version, records));
+        self.commit(codec::encode(&self.image(), self.image().version, records));
     }
 
     pub(crate) fn configure(&mut self, broker: Option<i32>, settings: &[(&str, &str)]) {
@@ -170,7 +170,7 @@ impl Cluster {
 
     pub(crate) fn execute(&mut self, decision: &Decision) -> Option<Change> {
         let change = decision.change(&self.image())?;
-        let records = [AnyRecord::list(&change.records), vec![AnyRecord::BalancerChanged(change.state.clone())]];
+        let records = [change.records.clone(), vec![Record::BalancerChanged(change.state.clone())]];
         self.commit(codec::encode(&self.image(), self.image().version, &records.concat()));
         Some(change)
     }

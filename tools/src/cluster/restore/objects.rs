@@ -207,7 +207,7 @@ impl Objects {
             manifest: manifest.map(|id| id.to_string().into()),
             uploaded_ms: self.head.uploaded_ms,
         };
-        series_of(self.id).record(self.id.topic_id, head)
+        Record::head_changed(self.id.topic_id, series_of(self.id), head)
     }
 
     /// Uploads a manifest of the kept objects, if there are any, and returns the record that commits it.

@@ -6,7 +6,7 @@ use crate::metadata::record_versions::{self, Unread};
 
 fn delete(cluster: &mut Cluster, name: &str, deleted_ms: i64) -> Uuid {
     let id = cluster.image().topic(name).unwrap().id;
-    cluster.apply_any(&AnyRecord::TopicSoftDeleted { id, deleted_ms });
+    cluster.apply(&Record::TopicSoftDeleted { id, deleted_ms });
     id
 }
 
@@ -22,7 +22,7 @@ fn only_the_best_copies_are_eligible_or_else_the_running_replicas() {
     let best = [vec![2, 9], vec![], vec![]].map(|replicas| BestCopies { replicas, truncated_at: None });
     assert_eq!(undelete("u", &[]), Err(DeletedTopicError::PartitionCount { actual: 3, given: 0 }));
     assert!(undelete(names::CONSUMER_OFFSETS, &best).is_err() && undelete("a/b", &best).is_err());
-    cluster.apply_any(&undelete("u", &best).unwrap());
+    cluster.apply(&undelete("u", &best).unwrap());
     assert_eq!([0, 1, 2].map(|index| cluster.partition("u", index).elr().to_vec()), [vec![2], vec![1, 2], vec![3]]);
     assert_eq!(cluster.image().topics_removed_since(&before).count(), 1, "its former name is gone");
 }
@@ -35,7 +35,7 @@ fn partition_that_waits_for_its_only_replica_keeps_its_committed_offsets() {
     cluster.fence(2);
     let catalog = Catalog::restored(cluster.image().clone());
     let no_copies = vec![BestCopies { replicas: Vec::new(), truncated_at: Some(0) }; 2];
-    cluster.apply_any(&undeletion(&catalog, id, "t", &no_copies, &|_, _| Ok(())).unwrap());
+    cluster.apply(&undeletion(&catalog, id, "t", &no_copies, &|_, _| Ok(())).unwrap());
     assert_eq!(deleted_topics::undeletion(cluster.image(), id).unwrap().truncated, [(0, 0)].into());
 }
 
@@ -54,9 +54,9 @@ fn oldest_deletions_expire_by_time_and_above_the_limit() {
 #[test]
 fn silent_voter_blocks_the_first_soft_deletion_only_in_an_upgraded_cluster() {
     let mut cluster = Cluster::of(1);
-    let records = [AnyRecord::TopicSoftDeleted { id: Uuid::nil(), deleted_ms: 0 }];
-    let check = |image: &Image, reads| record_versions::check_any(image, &records, 1, || [(9, reads)].into());
+    let records = [Record::TopicSoftDeleted { id: Uuid::nil(), deleted_ms: 0 }];
+    let check = |image: &Image, reads| record_versions::check(image, &records, 1, || [(9, reads)].into());
     assert_eq!(check(cluster.image(), None), Err(Unread { node: 9 }));
-    cluster.apply_any(&AnyRecord::SoftDeletionIsDefault);
+    cluster.apply(&Record::SoftDeletionIsDefault);
     assert_eq!([None, Some(7)].map(|reads| check(cluster.image(), reads)), [Ok(()), Err(Unread { node: 9 })]);
 }

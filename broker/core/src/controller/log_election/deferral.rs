@@ -7,7 +7,6 @@
 use super::added::initial_states;
 use super::choice::awaits_recovery;
 use super::locate;
-use crate::metadata::AnyRecord;
 use crate::metadata::catalog::Catalog;
 use crate::metadata::election::rules;
 use crate::metadata::image::{Configs, Image, PartitionImage, TopicImage};
@@ -20,15 +19,15 @@ const UNCLEAN: &str = "unclean.leader.election.enable";
 const ADDED_BYTES_MAX: usize = 4 << 20;
 
 /// The records to commit instead of `records`, which were decided on `catalog`.
-pub fn defer_unclean_elections(catalog: &Catalog, mut records: Vec<AnyRecord>) -> Vec<AnyRecord> {
+pub fn defer_unclean_elections(catalog: &Catalog, mut records: Vec<Record>) -> Vec<Record> {
     let image = catalog.image();
     for record in &mut records {
         if let Some(corrected) = corrected(image, record) {
-            *record = corrected.into();
+            *record = corrected;
         }
     }
-    let added = records.iter().filter_map(AnyRecord::released).flat_map(|it| initial_states(image, it));
-    let added: Vec<AnyRecord> = added.take_while(size_limit()).map(Into::into).collect();
+    let added = records.iter().flat_map(|it| initial_states(image, it));
+    let added: Vec<Record> = added.take_while(size_limit()).collect();
     records.extend(added);
     let Some(defaults) = records.iter().filter_map(defaults_of).max_by_key(|it| it.unclean) else { return records };
     let is_concerned = |topic: &TopicImage| {
@@ -43,7 +42,7 @@ pub fn defer_unclean_elections(catalog: &Catalog, mut records: Vec<AnyRecord>) -
     {
         (records, after) = (clean, clean_after);
     }
-    records.extend(unmark_recovery(image, after.image()).into_iter().map(AnyRecord::from));
+    records.extend(unmark_recovery(image, after.image()));
     records
 }
 
@@ -51,8 +50,8 @@ pub fn defer_unclean_elections(catalog: &Catalog, mut records: Vec<AnyRecord>) -
 ///
 /// A record that replaces a leader uncleanly, as after a disk failure, only deposes it: the new leader epoch stops the
 /// followers, so their logs can be compared. For the other case, see [`unmark_recovery`].
-fn corrected(image: &Image, record: &AnyRecord) -> Option<Record> {
-    let Record::PartitionChanged { id, partition, state } = record.released()? else { return None };
+fn corrected(image: &Image, record: &Record) -> Option<Record> {
+    let Record::PartitionChanged { id, partition, state } = record else { return None };
     let (_, before) = locate(image, (*id, *partition)).filter(|_| state.recovering)?;
     let is_eligible = |replica| before.isr.contains(replica) || before.elr().contains(replica);
     let leaders = [before.leader, state.leader];
@@ -68,8 +67,8 @@ fn corrected(image: &Image, record: &AnyRecord) -> Option<Record> {
 }
 
 /// The defaults of a record that elects leaders when it is applied.
-fn defaults_of(record: &AnyRecord) -> Option<ElectionDefaults> {
-    match record.released()? {
+fn defaults_of(record: &Record) -> Option<ElectionDefaults> {
+    match record {
         Record::BrokerRegistered { defaults, .. }
         | Record::BrokerFenced { defaults, .. }
         | Record::BrokerUnfenced { defaults, .. }
@@ -78,13 +77,12 @@ fn defaults_of(record: &AnyRecord) -> Option<ElectionDefaults> {
     }
 }
 
-fn with_clean_defaults(record: &AnyRecord) -> AnyRecord {
+fn with_clean_defaults(record: &Record) -> Record {
     let mut record = record.clone();
-    if let AnyRecord::Released(released) = &mut record
-        && let Record::BrokerRegistered { defaults, .. }
-        | Record::BrokerFenced { defaults, .. }
-        | Record::BrokerUnfenced { defaults, .. }
-        | Record::BrokerInControlledShutdown { defaults, .. } = released
+    if let Record::BrokerRegistered { defaults, .. }
+    | Record::BrokerFenced { defaults, .. }
+    | Record::BrokerUnfenced { defaults, .. }
+    | Record::BrokerInControlledShutdown { defaults, .. } = &mut record
     {
         defaults.unclean = false;
     }
@@ -92,9 +90,9 @@ fn with_clean_defaults(record: &AnyRecord) -> AnyRecord {
 }
 
 /// None if the records do not apply; the quorum then rejects them too.
-fn applied(catalog: &Catalog, records: &[AnyRecord]) -> Option<Catalog> {
+fn applied(catalog: &Catalog, records: &[Record]) -> Option<Catalog> {
     let mut after = catalog.clone();
-    records.iter().try_for_each(|record| after.apply_any(record)).ok().map(|()| after)
+    records.iter().try_for_each(|record| after.apply(record)).ok().map(|()| after)
 }
 
 /// The topics that differ between the images, before and after.
@@ -103,7 +101,7 @@ fn changed<'a>(before: &'a Image, after: &'a Image) -> impl Iterator<Item = (&'a
 }
 
 /// `records` with unclean elections disabled while they are applied; none if they led to no unclean election.
-fn with_clean_elections(before: &Image, after: &Image, records: &[AnyRecord]) -> Option<Vec<AnyRecord>> {
+fn with_clean_elections(before: &Image, after: &Image, records: &[Record]) -> Option<Vec<Record>> {
     let has_unclean_election = |(was, now): &(&TopicImage, &TopicImage)| {
         let mut partitions = was.partitions.iter().zip(&now.partitions);
         partitions.any(|(was, now)| now.is_recovering() && now.leader_epoch != was.leader_epoch)
@@ -124,7 +122,7 @@ fn with_clean_elections(before: &Image, after: &Image, records: &[AnyRecord]) ->
     });
     let mut fits = size_limit();
     let pairs = of_cluster.into_iter().chain(of_topics).take_while(|pair| pair.iter().all(&mut fits));
-    let (disabling, restoring): (Vec<AnyRecord>, Vec<_>) = pairs.map(|[off, on]| (off.into(), on.into())).unzip();
+    let (disabling, restoring): (Vec<Record>, Vec<_>) = pairs.map(|[off, on]| (off, on)).unzip();
     Some(disabling.into_iter().chain(records.iter().map(with_clean_defaults)).chain(restoring).collect())
 }
 

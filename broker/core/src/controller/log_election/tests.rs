@@ -6,7 +6,6 @@ use super::*;
 use crate::controller::recovery::{cluster_records, partition_records};
 use crate::controller::testing::{Cluster, DEFAULTS, registered, registration};
 use crate::controller::{disks, leaders};
-use crate::metadata::AnyRecord;
 use crate::metadata::catalog::Catalog;
 use crate::metadata::features::ELECTION_VERSION;
 use crate::metadata::image::Configs;
@@ -66,7 +65,7 @@ impl Scene {
     /// As the metadata store commits.
     fn commit(&mut self, records: &[Record]) {
         let catalog = Catalog::restored(self.cluster.image().clone());
-        defer_unclean_elections(&catalog, AnyRecord::list(records)).iter().for_each(|it| self.cluster.apply_any(it));
+        defer_unclean_elections(&catalog, records.to_vec()).iter().for_each(|it| self.cluster.apply(it));
     }
 
     fn partition(&self) -> PartitionImage {

@@ -191,10 +191,10 @@ fn backups_keep_their_stored_form_and_are_not_among_the_tiered_heads() {
     cluster.topic("t", &[&[1], &[1]]);
     let (id, before) = (cluster.image().topic("t").unwrap().id, cluster.image().tiered.clone());
     let head = Head { generation: 1, log_start: 5, end: 10, last_epoch: 3, ..Head::default() };
-    cluster.apply(&Record::TieredHeadChanged { id, partition: -2, head: head.clone() });
+    cluster.apply(&Record::head_changed(id, Series::Backup(1), head.clone()));
     cluster.configure("t", "remote.backup.enable", "false");
     cluster.configure("t", "remote.backup.enable", "true");
-    cluster.apply(&Record::TieredHeadChanged { id, partition: -1, head: head.clone() });
+    cluster.apply(&Record::head_changed(id, Series::Backup(0), head.clone()));
 
     let tiered = &cluster.image().tiered;
     assert_eq!((tiered.heads().count(), tiered.changed_since(&before).count(), tiered.head(id, -1)), (0, 0, None));

@@ -45,22 +45,29 @@ fn recorded_commands_encode_identically_and_lead_to_the_recorded_snapshots() {
 }
 
 #[test]
-fn released_functions_encode_the_recorded_records_identically() {
+fn each_recorded_record_encodes_identically_on_its_own() {
     for stored in lines("command ") {
         for raw in serde_json::from_str::<Envelope<&RawValue>>(stored).unwrap().records {
-            let Ok(record) = Record::decode(raw.get().as_bytes()) else { continue };
+            let record = Record::decode(raw.get().as_bytes()).unwrap();
             assert_eq!(text(record.encode()), raw.get());
-            assert_eq!(machine::command(3, &[record]).0, format!(r#"{{"v":0,"base":3,"records":[{raw}]}}"#));
+            assert_eq!(encode(&Image::default(), 3, &[record]).0, format!(r#"{{"v":0,"base":3,"records":[{raw}]}}"#));
         }
     }
+}
+
+#[test]
+fn a_backup_is_stored_as_a_tiered_head_and_read_as_a_backup() {
+    let record = Record::head_changed(BACKED_UP, Series::Backup(1), Head { generation: 1, end: 10, ..Head::default() });
+    let stored: serde_json::Value = serde_json::from_slice(&record.encode()).unwrap();
+    assert_eq!((stored["type"].as_str(), stored["partition"].as_i64()), (Some("tiered_head_changed"), Some(-2)));
+    assert_eq!(Record::decode(&record.encode()).unwrap(), record);
 }
 
 #[test]
 fn every_type_of_record_is_recorded() {
     // The error for an unknown type lists the known ones.
     let unknown = br#"{"type":"","v":0}"#;
-    let errors =
-        format!("{} {}", Record::decode(unknown).unwrap_err(), record::decode::<AnyRecord>(unknown).unwrap_err());
+    let errors = Record::decode(unknown).unwrap_err().to_string();
     let types: Vec<&str> = errors.split('`').skip(1).step_by(2).filter(|name| !name.is_empty()).collect();
     assert!(types.len() >= 24, "{errors}");
     for name in types {

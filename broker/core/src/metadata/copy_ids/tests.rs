@@ -1,10 +1,11 @@
 use jackdaw_quorum::{At, Command, Machine};
 
 use super::*;
+use crate::controller::testing::command;
 use crate::controller::testing::{registered, registration};
-use crate::metadata::machine::{MetadataMachine, command};
+use crate::metadata::machine::MetadataMachine;
 use crate::metadata::record::Record;
-use crate::metadata::{AnyRecord, codec, snapshot};
+use crate::metadata::{codec, snapshot};
 
 const TOPIC: Uuid = Uuid::from_u128(1001);
 const EPOCH: i64 = 7;
@@ -34,7 +35,7 @@ fn request(machine: &mut MetadataMachine, (epoch, base): (i64, u64), index: i32,
     if is_stale(&before, 1, epoch, base) {
         return false;
     }
-    machine.apply(At::default(), codec::encode(&before, before.version, &[AnyRecord::CopyIdsChanged(change)]));
+    machine.apply(At::default(), codec::encode(&before, before.version, &[Record::CopyIdsChanged(change)]));
     true
 }
 

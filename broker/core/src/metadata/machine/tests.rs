@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
+use crate::controller::testing::command;
 use crate::metadata::access::ScramCredential;
 use crate::metadata::record::PartitionState;
 

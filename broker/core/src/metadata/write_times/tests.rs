@@ -1,17 +1,18 @@
 use jackdaw_quorum::{At, Command, Machine};
 
 use super::*;
+use crate::controller::testing::command;
 use crate::controller::testing::{registered, registration};
-use crate::metadata::machine::{MetadataMachine, command};
+use crate::metadata::machine::MetadataMachine;
 use crate::metadata::record::{Record, Registration};
-use crate::metadata::{AnyRecord, codec, snapshot};
+use crate::metadata::{codec, snapshot};
 
 fn times(entries: &[(&str, i64)]) -> DirTimes {
     entries.iter().map(|(dir, time)| ((*dir).to_owned(), *time)).collect()
 }
 
 fn write_times_command(times: &WriteTimes) -> Command {
-    codec::encode(&Image::default(), 0, &[AnyRecord::WriteTimesReported(times.clone())])
+    codec::encode(&Image::default(), 0, &[Record::WriteTimesReported(times.clone())])
 }
 
 fn apply(machine: &mut MetadataMachine, records: &[Record]) {

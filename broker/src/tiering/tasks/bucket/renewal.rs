@@ -16,7 +16,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use jackdaw_broker_core::metadata::AnyRecord;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::metadata::stamps::{self, Stamp};
@@ -128,7 +127,7 @@ impl Renewer<'_> {
             previous: current.map_or(0, |stamp| stamp.nonce),
             interval_ms: interval_ms(broker),
         };
-        self.commit(current, move |image| AnyRecord::StampsChanged(stamps::with_current(image, next))).await?;
+        self.commit(current, move |image| Record::StampsChanged(stamps::with_current(image, next))).await?;
         self.conclude(Some(next), stored.append(next.sequence, next.nonce).await).await?;
         Ok(next)
     }
@@ -143,7 +142,7 @@ impl Renewer<'_> {
         }
         // A deposed controller finds its successor's stamps too, but cannot commit this.
         let owner = Owner { token: Uuid::new_v4(), fenced: true, ..self.owner };
-        self.commit(stamp, move |_| Record::TieredOwnerChanged { owner }.into()).await?;
+        self.commit(stamp, move |_| Record::TieredOwnerChanged { owner }).await?;
         let reason = advice::explain(self.broker, self.tiering, owner, Fenced::OtherCluster(owner.number)).await;
         advice::log_fenced(self.tiering, &reason);
         Err(reason)
@@ -158,7 +157,7 @@ impl Renewer<'_> {
     async fn commit(
         &self,
         expected: Option<Stamp>,
-        record: impl FnOnce(&Image) -> AnyRecord + Send + 'static,
+        record: impl FnOnce(&Image) -> Record + Send + 'static,
     ) -> Result<(), String> {
         let (broker, owner) = (self.broker.clone(), self.owner);
         let commit = move || {

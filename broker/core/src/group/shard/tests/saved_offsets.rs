@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::budget::Budget;
-use crate::metadata::AnyRecord;
 use crate::metadata::catalog::Catalog;
+use crate::metadata::record::Record as MetadataRecord;
 use crate::metadata::record::Record::TopicCreated;
 
 const OLD: Uuid = Uuid::from_u128(1001);
@@ -21,7 +21,7 @@ impl Coordinator {
         let mut it = Coordinator { world: World::new(), log: Vec::new() };
         it.create(OLD);
         it.commit(committed_id, 5);
-        it.apply(&AnyRecord::TopicSoftDeleted { id: OLD, deleted_ms: it.world.now_ms });
+        it.apply(&MetadataRecord::TopicSoftDeleted { id: OLD, deleted_ms: it.world.now_ms });
         it
     }
 
@@ -30,15 +30,15 @@ impl Coordinator {
         self.apply(&created.into());
     }
 
-    fn apply(&mut self, record: &AnyRecord) {
+    fn apply(&mut self, record: &MetadataRecord) {
         let image = Arc::make_mut(&mut self.world.config.environment.image);
         let mut catalog = Catalog::restored(image.clone());
-        catalog.apply_any(record).unwrap();
+        catalog.apply(record).unwrap();
         *image = catalog.image().clone();
     }
 
     fn undelete(&mut self, name: &str) {
-        self.apply(&AnyRecord::TopicUndeleted {
+        self.apply(&MetadataRecord::TopicUndeleted {
             id: OLD,
             name: name.into(),
             elrs: vec![vec![1]],
@@ -142,7 +142,7 @@ fn saving_keeps_what_a_transaction_holds_for_the_successor() {
 #[test]
 fn a_purge_a_deleted_group_and_a_full_budget_each_drop_saved_offsets() {
     let causes: [fn(&mut Coordinator, &Budget); 3] = [
-        |it, _| it.apply(&AnyRecord::TopicPurged { id: OLD }),
+        |it, _| it.apply(&MetadataRecord::TopicPurged { id: OLD }),
         |it, _| it.step(|shard, step| shard.delete_group(&"g".into(), step).unwrap()),
         |_, budget| budget.set_limit(budget.usage().stored),
     ];

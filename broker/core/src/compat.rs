@@ -1,3 +1,0 @@
-//! Functions that take a `Record`.
-
-pub(crate) mod records;
