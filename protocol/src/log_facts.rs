@@ -3,13 +3,8 @@
 //! The value is a list of pairs of 9 bytes: one byte that names the fact, and a big-endian i64. A name that a reader
 //! does not know is passed over, a fact that is not there is not known to the writer: so either side may be older.
 
-use bytes::Bytes;
-
 use crate::codec::CodecError;
 use crate::codec::packed::Packed;
-
-/// The tag, in the request and in the partitions of the answer; above what Kafka will use.
-pub const TAG: i32 = crate::extensions::fields::LOG_FACTS.tag;
 
 const SCALE: f64 = 1e9;
 
@@ -62,18 +57,6 @@ impl LogFacts {
     pub fn with_cleanable_ratio(mut self, ratio: f64) -> LogFacts {
         self.cleanable_ratio_e9 = Some((ratio.clamp(0.0, 1.0) * SCALE).round() as i64);
         self
-    }
-
-    /// The value of the tagged field.
-    #[must_use]
-    pub fn encode(&self) -> Bytes {
-        self.to_packed()
-    }
-
-    /// Reads a value; `None` where it is no list of pairs.
-    #[must_use]
-    pub fn decode(mut bytes: &[u8]) -> Option<LogFacts> {
-        LogFacts::unpack(&mut bytes).ok()
     }
 }
 

@@ -44,18 +44,6 @@ impl Parts {
         Parts { expected, done, done_len: 0, current }
     }
 
-    /// Bytes written so far, spliced ones included.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.done_len + self.current.len()
-    }
-
-    /// Whether nothing was written yet.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
     /// The parts in order, none of them empty, and their total length.
     #[must_use]
     pub fn into_parts(mut self) -> (Vec<Bytes>, usize) {

@@ -100,9 +100,6 @@ pub const POOLED_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// later; beyond it no further request of that connection is worked on.
 pub const OUTGOING_BYTES: usize = 4 * 1024 * 1024;
 
-/// The largest response that librdkafka accepts by default.
-pub const ANSWER_BYTES: usize = 100_000_000;
-
 /// A response above this size counts against [`UNSENT_RESPONSES`] until the client has read it. Smaller responses are
 /// bounded for each connection, by [`OUTGOING_BYTES`].
 pub const LARGE_RESPONSE_BYTES: usize = 1024 * 1024;
@@ -175,11 +172,6 @@ pub const LOGIN_ANSWER_BYTES: usize = 1024;
 
 /// What a peer may send to shake hands. The certificates in it are held up to three times, and they rarely take more than 8 KiB.
 pub const TLS_HANDSHAKE_BYTES: usize = 24 * 1024;
-
-/// The maximum size of a response of an OAuth server, and the time limit of its request.
-pub const FETCHED_BYTES: usize = jackdaw_security::sasl::oauth::MAX_RESPONSE_BYTES;
-/// See [`FETCHED_BYTES`].
-pub const FETCH: Duration = jackdaw_security::sasl::oauth::REQUEST_TIMEOUT;
 
 /// How long a connection that the broker ends may take to get the answers to what was done for it: a producer that does not hear
 /// of a record sends it again.

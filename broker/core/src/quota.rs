@@ -177,15 +177,9 @@ impl Quotas {
         self.is_on() && self.rules.load().find(Kind::Mutation, who).is_some()
     }
 
-    /// Notes partitions that are created or deleted, and how long there may be no more. If `is_strict` and there may be none now,
-    /// nothing is noted: the change is refused.
-    pub fn changed(&self, who: Who<'_>, partitions: usize, is_strict: bool, now_ms: u64) -> (bool, u64) {
-        let (are_refused, excess_ms) = self.changed_together(who, &[partitions], is_strict, now_ms);
-        (are_refused == [true], excess_ms)
-    }
-
-    /// The same for the changes of one request, for which its sender waits once. Those of no partition are free.
-    pub fn changed_together(&self, who: Who<'_>, changes: &[usize], is_strict: bool, now_ms: u64) -> (Vec<bool>, u64) {
+    /// Counts the partitions that each change of a request creates or deletes. Returns whether each change is rejected, and the
+    /// throttle time in milliseconds. With `is_strict`, a change above the quota is rejected and not counted.
+    pub fn changed(&self, who: Who<'_>, changes: &[usize], is_strict: bool, now_ms: u64) -> (Vec<bool>, u64) {
         let mut are_refused = vec![false; changes.len()];
         let excess_ms = self.use_of(Kind::Mutation, &self.changed, who, |meter, limit| {
             let mut longest_ms = 0;

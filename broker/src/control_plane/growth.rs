@@ -45,7 +45,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
                 );
             }
             let defaults = election_defaults(&broker.config());
-            if !internal_topics::grow_unless_cancelled(&image, &required, defaults, &growths).is_empty() {
+            if !internal_topics::grow(&image, &required, defaults, &growths).is_empty() {
                 let (broker, known) = (broker.clone(), growths.clone());
                 // The panic hook reports a panic, and the next check retries.
                 let records = spawn::blocking(move || grow(&broker, &required, &known)).await;
@@ -59,7 +59,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 fn grow(broker: &Broker, required: &Required, growths: &Growths) -> Vec<Record> {
     let defaults = election_defaults(&broker.config());
     let grown = broker.topics.change(|catalog| {
-        let records = internal_topics::grow_unless_cancelled(catalog.image(), required, defaults, growths);
+        let records = internal_topics::grow(catalog.image(), required, defaults, growths);
         (records.clone(), records)
     });
     let Required { topic, setting, replicas, .. } = *required;

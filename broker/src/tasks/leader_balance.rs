@@ -60,7 +60,7 @@ fn written_otherwise(image: &Image) -> Vec<Record> {
 fn balance(broker: &Broker) {
     let defaults = election_defaults(&broker.config());
     let skipped = health::controller::unfit_to_lead(broker, &broker.topics.image());
-    let due = |image: &Image| leaders::balance_without(image, defaults, &skipped);
+    let due = |image: &Image| leaders::balance(image, defaults, &skipped);
     // Without anything to do, which is the rule, no command is held up.
     while !due(&broker.topics.image()).is_empty() {
         let prepared = handover::prepare(broker, handover::PATIENCE, due);

@@ -412,20 +412,13 @@ impl std::fmt::Debug for Batch {
 
 /// Iterator of [`Batch::split_all`]. Ends after its first error.
 ///
-/// A torn last batch (a broker may cut a response to old fetches at its limit) ends it silently;
-/// [`Batches::remaining`] then tells how many bytes were left.
+/// A torn last batch (a broker may cut a response to old fetches at its limit) ends it silently.
 #[derive(Debug, Clone)]
 pub struct Batches {
     rest: Bytes,
 }
 
-impl Batches {
-    /// Bytes not yet taken.
-    #[must_use]
-    pub fn remaining(&self) -> usize {
-        self.rest.len()
-    }
-}
+impl Batches {}
 
 impl Iterator for Batches {
     type Item = Result<Batch, BatchError>;

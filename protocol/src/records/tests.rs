@@ -279,7 +279,6 @@ fn consecutive_batches_are_split_and_a_torn_tail_is_left() {
     assert_eq!(batches.next().unwrap().unwrap().bytes(), &one);
     assert_eq!(batches.next().unwrap().unwrap().header().codec(), Ok(Codec::None));
     assert!(batches.next().is_none());
-    assert_eq!(batches.remaining(), 40);
 }
 
 #[test]

@@ -43,7 +43,6 @@ fn a_spliced_fetch_response_has_the_bytes_of_a_plain_one_in_every_version() {
 
             let mut parts = Parts::with_records(records_of(&response));
             response.encode(&mut parts, version).unwrap();
-            assert_eq!(parts.len(), plain.len());
             let (parts, total) = parts.into_parts();
             assert_eq!(total, plain.len());
             assert_eq!(parts.concat(), plain, "version {version}, sizes {sizes:?}");

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use jackdaw_protocol::log_facts::{LogFacts, TAG};
+use jackdaw_protocol::extensions::fields::LOG_FACTS;
+use jackdaw_protocol::log_facts::LogFacts;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::DescribeLogDirsRequest;
 use jackdaw_test_support::{Broker, Client, Options, requests};
@@ -100,10 +101,10 @@ fn a_reader_from_the_start_gets_the_last_value_of_each_key_across_compactions_an
 /// What `jackdaw topic describe` asks for.
 pub(crate) fn facts(client: &mut Client, name: &str) -> LogFacts {
     let mut request = DescribeLogDirsRequest::default().with_topics(None);
-    request.unknown_tagged_fields.insert(TAG, Bytes::new());
+    request.unknown_tagged_fields.insert(LOG_FACTS.tag, Bytes::new());
     let topics = client.call(4, &request).results.remove(0).topics;
     let mut found = topics.into_iter().find(|found| found.name.as_str() == name).unwrap();
-    LogFacts::decode(&found.partitions.remove(0).unknown_tagged_fields[&TAG]).unwrap()
+    LOG_FACTS.decode(&found.partitions.remove(0).unknown_tagged_fields[&LOG_FACTS.tag]).unwrap()
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use jackdaw_protocol::log_facts::{LogFacts, TAG};
+use jackdaw_protocol::extensions::fields::LOG_FACTS;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::batch::now_ms;
 use jackdaw_test_support::messages::DescribeLogDirsRequest;
@@ -34,10 +34,10 @@ fn facts_are_told_only_to_who_asks_for_them() {
         assert!(plain.partition_size > 0 && plain.unknown_tagged_fields.is_empty(), "version {version}");
     }
     for version in 2..=4 {
-        let other = ask(&mut client, &name, version, &[TAG + 1]);
+        let other = ask(&mut client, &name, version, &[LOG_FACTS.tag + 1]);
         assert!(other.unknown_tagged_fields.is_empty(), "a tag that nobody knows is passed over");
-        let told = ask(&mut client, &name, version, &[TAG, TAG + 1]);
-        let facts = LogFacts::decode(&told.unknown_tagged_fields[&TAG]).unwrap();
+        let told = ask(&mut client, &name, version, &[LOG_FACTS.tag, LOG_FACTS.tag + 1]);
+        let facts = LOG_FACTS.decode(&told.unknown_tagged_fields[&LOG_FACTS.tag]).unwrap();
         assert_eq!((facts.log_start_offset, facts.log_end_offset), (Some(0), Some(91)));
         assert_eq!((facts.distinct_keys, facts.keyed_records, facts.seen_records), (Some(30), Some(90), Some(91)));
         assert_eq!(facts.seen_bytes, Some(told.partition_size));

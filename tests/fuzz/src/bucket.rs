@@ -36,7 +36,6 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         join(BATCHES, &[batch]),
         join(PRODUCERS, &[producers]),
         join(METADATA, &[checkpoint::encode(&groups::image())]),
-        join(OFFSETS, &[checkpoint::encode_offsets(&groups::classic_records())]),
         join(OFFSETS, &[OffsetsCopy::initial(groups::classic_records()).encode()]),
         join(KEY, &[partition.key(Kind::Segment, ID)]),
     ]
@@ -75,9 +74,6 @@ pub(crate) fn run(input: &[u8]) {
             assert_eq!(snapshot::encode(&snapshot::decode(&encoded).expect("a snapshot is readable")), encoded);
         }
         (OFFSETS, [bytes]) => {
-            let Ok(records) = checkpoint::decode_offsets(bytes) else { return };
-            let again = checkpoint::decode_offsets(&checkpoint::encode_offsets(&records));
-            assert_eq!(again.map(|again| again.len()), Ok(records.len()));
             let Ok(copy) = OffsetsCopy::decode(bytes) else { return };
             assert_eq!(
                 OffsetsCopy::decode(&copy.encode()).map(|again| again.records().count()),

@@ -89,7 +89,7 @@ impl Growths {
         }
     }
 
-    /// Notes the committed records of [`grow_unless_cancelled`], which may be cancelled before the next observation.
+    /// Notes the committed records of [`grow`], which may be cancelled before the next observation.
     pub fn started(&mut self, records: &[Record]) {
         for record in records {
             if let Record::PartitionChanged { id, partition, state } = record {
@@ -108,18 +108,8 @@ impl Growths {
 }
 
 /// The records that start reassignments to the full replication factor. A partition is left alone while it is offline, is being
-/// reassigned, or too few brokers can take a replica.
-pub fn grow(image: &Image, required: &Required, defaults: ElectionDefaults) -> Vec<Record> {
-    grow_unless_cancelled(image, required, defaults, &Growths::default())
-}
-
-/// [`grow`], except for the partitions whose reassignment an operator has cancelled.
-pub fn grow_unless_cancelled(
-    image: &Image,
-    required: &Required,
-    defaults: ElectionDefaults,
-    growths: &Growths,
-) -> Vec<Record> {
+/// reassigned, or too few brokers can take a replica, and after an operator has cancelled its reassignment.
+pub fn grow(image: &Image, required: &Required, defaults: ElectionDefaults, growths: &Growths) -> Vec<Record> {
     let Some(topic) = image.topic(required.topic) else { return Vec::new() };
     let brokers = placement::brokers(image);
     let is_open = |broker: &&Broker<'_>| broker.state == State::Active && !placement::is_cordoned(image, broker.id);

@@ -32,7 +32,7 @@ pub enum ElectError {
     NobodyEligible,
 }
 
-/// Partitions that one pass of [`balance`] or [`elect_uncleanly`] looks after; the next pass goes on.
+/// The most partitions that get a leader in one pass of automatic elections. The next pass continues.
 pub const ELECTIONS_PER_PASS: usize = 1_000;
 
 /// Elects a leader of one partition.
@@ -92,38 +92,18 @@ pub(super) fn may_lead(image: &Image) -> impl Fn(i32) -> bool {
     |broker| image.brokers.is_empty() || image.is_active(broker)
 }
 
-/// Gives the preferred leaders their partitions back, where they are in sync (`auto.leader.rebalance.enable`).
-pub fn balance(image: &Image, defaults: ElectionDefaults) -> Vec<Record> {
-    balance_without(image, defaults, &BTreeSet::new())
-}
-
-/// [`balance`] that elects none of the `skipped` brokers.
-pub fn balance_without(image: &Image, defaults: ElectionDefaults, skipped: &BTreeSet<i32>) -> Vec<Record> {
-    pass(image, Wanted::Preferred, defaults, |_, partition| {
+/// Gives the preferred leaders their partitions back, where they are in the ISR (`auto.leader.rebalance.enable`). It elects none of
+/// the `skipped` brokers.
+pub fn balance(image: &Image, defaults: ElectionDefaults, skipped: &BTreeSet<i32>) -> Vec<Record> {
+    let is_due = |partition: &PartitionImage| {
         let first =
             partition.replicas.first().filter(|first| partition.isr.contains(first) && !skipped.contains(first));
         !is_settled(partition, Wanted::Preferred) && first.is_some_and(|first| may_lead(image)(*first))
-    })
-}
-
-/// Elects leaders where there is none and the topic would rather lose records than wait
-/// (`unclean.leader.election.enable`).
-pub fn elect_uncleanly(image: &Image, defaults: ElectionDefaults) -> Vec<Record> {
-    pass(image, Wanted::Unclean, defaults, |topic, partition| {
-        partition.leader == PartitionImage::NO_LEADER && rules(topic, &image.cluster_configs, defaults).unclean
-    })
-}
-
-fn pass(
-    image: &Image,
-    wanted: Wanted,
-    defaults: ElectionDefaults,
-    due: impl Fn(&TopicImage, &PartitionImage) -> bool,
-) -> Vec<Record> {
+    };
     let (mut records, defaults) = (Vec::new(), least(image, defaults));
     for topic in image.topics() {
-        for (index, _) in topic.partitions.iter().enumerate().filter(|(_, partition)| due(topic, partition)) {
-            records.extend(elect_in(image, topic, index, wanted, defaults));
+        for (index, _) in topic.partitions.iter().enumerate().filter(|(_, partition)| is_due(partition)) {
+            records.extend(elect_in(image, topic, index, Wanted::Preferred, defaults));
             if records.len() == ELECTIONS_PER_PASS {
                 return records;
             }

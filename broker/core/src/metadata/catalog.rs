@@ -660,7 +660,7 @@ fn place(
     factor: usize,
 ) -> Result<Vec<Vec<i32>>, ReplicationFactorError> {
     let unreachable = |reason| ReplicationFactorError::Unreachable { wanted: factor, reason };
-    placement::place_beside(&rules.brokers, existing, start, count, factor).map_err(unreachable)
+    placement::place(&rules.brokers, existing, start, count, factor).map_err(unreachable)
 }
 
 /// Partitions as they begin: the replicas that are active are in sync, the first of them leads. Where brokers do not

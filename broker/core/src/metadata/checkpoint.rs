@@ -4,13 +4,10 @@ pub mod offsets;
 
 use std::sync::Arc;
 
-use jackdaw_protocol::wire::{Reader, Writer};
-
 use super::image::{Configs, Image};
 use super::mirrors::Mirror;
 use super::snapshot;
 use crate::config::table;
-use crate::group::records::{Record as GroupRecord, RecordError};
 
 /// The metadata as a [`snapshot`] without passwords, keys and delegation tokens.
 ///
@@ -35,28 +32,6 @@ pub fn encode(image: &Image) -> Vec<u8> {
 
 fn blank(configs: &mut Configs, is_omitted: impl Fn(&str) -> bool) {
     configs.iter_mut().filter(|(name, _)| is_omitted(name)).for_each(|(_, value)| value.clear());
-}
-
-/// Records of `__consumer_offsets` as a sequence of keys and values, each preceded by its 32-bit length. Tombstones are skipped.
-pub fn encode_offsets(records: &[GroupRecord]) -> Vec<u8> {
-    let mut out = Writer::new(false);
-    for record in records {
-        if let Some(value) = record.value() {
-            out.bytes(&record.key());
-            out.bytes(&value);
-        }
-    }
-    out.finish()
-}
-
-/// Reads what [`encode_offsets`] wrote.
-pub fn decode_offsets(bytes: &[u8]) -> Result<Vec<GroupRecord>, RecordError> {
-    let (mut input, mut records) = (Reader::new(bytes), Vec::new());
-    while !input.rest().is_empty() {
-        let (key, value) = (input.bytes("key")?, input.bytes("value")?);
-        records.extend(GroupRecord::decode(key, Some(value))?);
-    }
-    Ok(records)
 }
 
 #[cfg(test)]

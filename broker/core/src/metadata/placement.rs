@@ -83,19 +83,9 @@ pub fn is_cordoned(image: &Image, broker: i32) -> bool {
     }
 }
 
-/// Replicas for `count` partitions, the leader of each first. `start` partitions are there already: the turn goes on
-/// behind them.
-pub fn place(
-    brokers: &[Broker<'_>],
-    start: usize,
-    count: usize,
-    factor: usize,
-) -> Result<Vec<Vec<i32>>, PlacementError> {
-    place_beside(brokers, &[], start, count, factor)
-}
-
-/// Like [`place`], for a topic that has `existing` partitions: brokers with few of its leaders and replicas come first.
-pub(super) fn place_beside(
+/// Replicas for `count` partitions, the leader of each first. The rotation over the brokers begins at `start`. Brokers with few
+/// leaders and replicas of the topic's `existing` partitions come first.
+pub(super) fn place(
     brokers: &[Broker<'_>],
     existing: &[PartitionImage],
     start: usize,

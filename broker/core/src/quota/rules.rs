@@ -101,10 +101,6 @@ pub struct Rules {
 }
 
 impl Rules {
-    pub fn new(quotas: &Quotas) -> Rules {
-        Rules::default().updated(&Quotas::default(), quotas)
-    }
-
     /// The rules of `after`, given that these are the rules of `before`. Only the entities that differ are visited.
     pub(super) fn updated(&self, before: &Quotas, after: &Quotas) -> Rules {
         let mut rules = self.clone();

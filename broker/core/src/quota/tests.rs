@@ -60,17 +60,17 @@ fn the_longest_wait_for_thread_time_is_a_window() {
 #[test]
 fn changes_of_topics_are_refused_once_too_many_were_made_and_old_clients_only_wait() {
     let quotas = quotas(&[("controller_mutation_rate", 1.0)]);
-    assert_eq!(quotas.changed(ALICE, 13, true, 0), (false, 0), "the last one may go beyond");
-    assert_eq!(quotas.changed(ALICE, 1, true, 0), (true, 2_000));
-    assert_eq!(quotas.changed(ALICE, 1, false, 0), (false, 3_000));
-    assert_eq!(quotas.changed(ALICE, 1, true, 3_000), (false, 0));
+    assert_eq!(quotas.changed(ALICE, &[13], true, 0), (vec![false], 0), "the last one may go beyond");
+    assert_eq!(quotas.changed(ALICE, &[1], true, 0), (vec![true], 2_000));
+    assert_eq!(quotas.changed(ALICE, &[1], false, 0), (vec![false], 3_000));
+    assert_eq!(quotas.changed(ALICE, &[1], true, 3_000), (vec![false], 0));
 }
 
 #[test]
 fn who_changes_many_topics_with_one_request_waits_once() {
     for (is_strict, are_refused, wait_ms) in [(true, [false, false, true, true], 2_000), (false, [false; 4], 4_000)] {
         let quotas = quotas(&[("controller_mutation_rate", 1.0)]);
-        let changed = quotas.changed_together(ALICE, &[13, 0, 1, 1], is_strict, 0);
+        let changed = quotas.changed(ALICE, &[13, 0, 1, 1], is_strict, 0);
         assert_eq!(changed, (are_refused.to_vec(), wait_ms));
         assert_eq!(quotas.used(0)[0].throttled_ms, wait_ms, "what the metrics tell");
     }
@@ -107,6 +107,6 @@ fn longer_windows_let_more_be_used_at_once() {
     let longer = config(&[("quota.window.size.seconds", "2"), ("controller.quota.window.size.seconds", "3")]);
     let quotas = quotas_with(&longer, &[("consumer_byte_rate", 1_000.0), ("controller_mutation_rate", 1.0)]);
     assert_eq!(quotas.most_fetched(ALICE), 20_000);
-    assert_eq!(quotas.changed(ALICE, 35, true, 0), (false, 0));
-    assert_eq!(quotas.changed(ALICE, 1, true, 0), (true, 2_000), "33 may be changed at once");
+    assert_eq!(quotas.changed(ALICE, &[35], true, 0), (vec![false], 0));
+    assert_eq!(quotas.changed(ALICE, &[1], true, 0), (vec![true], 2_000), "33 may be changed at once");
 }

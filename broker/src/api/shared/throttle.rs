@@ -229,7 +229,7 @@ impl<'a> MutationQuota<'a> {
             return (wanted, Vec::new());
         }
         let now_ms = now_ms(self.ctx.broker);
-        let (are_refused, excess_ms) = quotas.changed_together(who, &partitions(&wanted), self.is_strict, now_ms);
+        let (are_refused, excess_ms) = quotas.changed(who, &partitions(&wanted), self.is_strict, now_ms);
         self.throttle_ms = self.throttle_ms.max(clamp(excess_ms));
         let (mut admitted, mut refused) = (Vec::new(), Vec::new());
         for (is_refused, wanted) in are_refused.into_iter().zip(wanted) {

@@ -4,7 +4,7 @@ use crate::controller::testing::{Cluster, DEFAULTS};
 const THREE: Required = Required { topic: TRANSACTION_STATE, setting: "", replicas: 3, min_isr: Some(2) };
 
 fn grown(cluster: &mut Cluster) -> usize {
-    let records = grow(cluster.image(), &THREE, DEFAULTS);
+    let records = grow(cluster.image(), &THREE, DEFAULTS, &Growths::default());
     records.iter().for_each(|record| cluster.apply(record));
     records.len()
 }
@@ -42,7 +42,7 @@ fn cancelled_growth_is_not_restarted() {
         let mut cluster = Cluster::of(3);
         cluster.topic(TRANSACTION_STATE, &[&[1]]);
         let mut growths = Growths::default();
-        let records = grow_unless_cancelled(cluster.image(), &THREE, DEFAULTS, &growths);
+        let records = grow(cluster.image(), &THREE, DEFAULTS, &growths);
         records.iter().for_each(|record| cluster.apply(record));
         // A controller that did not start it learns of it from the metadata.
         if is_own {
@@ -54,7 +54,7 @@ fn cancelled_growth_is_not_restarted() {
         let cancelled = reassign(cluster.image(), &[], &cancel, DEFAULTS).unwrap().unwrap();
         cluster.apply(&cancelled);
         growths.observe(cluster.image(), TRANSACTION_STATE);
-        assert_eq!(grow_unless_cancelled(cluster.image(), &THREE, DEFAULTS, &growths), []);
-        assert!(!grow(cluster.image(), &THREE, DEFAULTS).is_empty());
+        assert_eq!(grow(cluster.image(), &THREE, DEFAULTS, &growths), []);
+        assert!(!grow(cluster.image(), &THREE, DEFAULTS, &Growths::default()).is_empty());
     }
 }

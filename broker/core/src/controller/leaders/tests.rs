@@ -126,53 +126,30 @@ fn what_does_not_exist_is_named() {
 fn balancing_moves_leadership_only_to_preferred_leaders_in_sync() {
     let mut cluster = Cluster::of(3);
     cluster.topic("t", &[&[1, 2], &[2, 3], &[3, 1], &[1, 3]]);
-    assert!(balance(cluster.image(), DEFAULTS).is_empty());
+    assert!(balance(cluster.image(), DEFAULTS, &BTreeSet::new()).is_empty());
     cluster.fence(1);
     cluster.unfence(1);
-    assert!(balance(cluster.image(), DEFAULTS).is_empty(), "1 is not in sync yet");
+    assert!(balance(cluster.image(), DEFAULTS, &BTreeSet::new()).is_empty(), "1 is not in sync yet");
     cluster.isr("t", 0, &[2, 1]);
-    let records = balance(cluster.image(), DEFAULTS);
+    let records = balance(cluster.image(), DEFAULTS, &BTreeSet::new());
     assert_eq!(records.len(), 1);
     cluster.apply(&records[0]);
     assert_eq!((cluster.partition("t", 0).leader, cluster.partition("t", 3).leader), (1, 3));
 }
 
 #[test]
-fn who_allows_unclean_elections_gets_a_leader_at_once_and_others_wait() {
+fn a_broker_allows_unclean_elections_for_the_topics_that_do_not_override_it() {
     let mut cluster = Cluster::of(2);
-    cluster.topic("t", &[&[1, 2], &[2, 1]]);
-    cluster.topic("u", &[&[1, 2]]);
-    for broker in [2, 1] {
-        cluster.fence(broker);
-    }
-    cluster.unfence(2);
-    // 1 went last: only it holds everything.
-    assert!(elect_uncleanly(cluster.image(), DEFAULTS).is_empty());
-    cluster.configure("t", "unclean.leader.election.enable", "true");
-    let records = elect_uncleanly(cluster.image(), DEFAULTS);
-    assert_eq!(records.len(), 2);
-    for record in &records {
-        cluster.apply(record);
-    }
-    assert_eq!((cluster.partition("t", 0).leader, cluster.partition("t", 1).leader), (2, 2));
-    assert_eq!(cluster.partition("u", 0).leader, PartitionImage::NO_LEADER);
-    assert!(elect_uncleanly(cluster.image(), DEFAULTS).is_empty());
-}
-
-#[test]
-fn a_broker_may_allow_unclean_elections_for_all_topics_that_say_nothing() {
-    let mut cluster = Cluster::of(2);
-    for topic in ["t", "careful"] {
+    for topic in ["t", "careful", "available"] {
         cluster.topic(topic, &[&[1, 2]]);
     }
     cluster.configure("careful", "unclean.leader.election.enable", "false");
-    for broker in [2, 1] {
-        cluster.fence(broker);
-    }
-    cluster.unfence(2);
-    let elected = |value| {
-        let defaults = election_defaults(&config(&[("unclean.leader.election.enable", value)]));
-        elect_uncleanly(cluster.image(), defaults).len()
+    cluster.configure("available", "unclean.leader.election.enable", "true");
+    let allowed = |value| {
+        let (image, defaults) =
+            (cluster.image(), election_defaults(&config(&[("unclean.leader.election.enable", value)])));
+        ["t", "careful", "available"]
+            .map(|name| rules(image.topic(name).unwrap(), &image.cluster_configs, defaults).unclean)
     };
-    assert_eq!([elected("false"), elected("true")], [0, 1]);
+    assert_eq!([allowed("false"), allowed("true")], [[false, false, true], [true, false, true]]);
 }

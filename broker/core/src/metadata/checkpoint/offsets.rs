@@ -3,7 +3,8 @@
 //! A restore needs the lowest value that each offset has had since the restore point. The sweeper deletes most copies, and a group can
 //! be reset and catch up between two of them. So each copy lists the *resets* since the restore point, which `builder` finds in the log.
 //!
-//! The encoding extends that of [`encode_offsets`](super::encode_offsets) with key types that its decoder skips:
+//! A copy is a sequence of keys and values, each preceded by its 32-bit length. The first format has only the records of
+//! `__consumer_offsets`. The second adds key types that a decoder of the first skips:
 //!
 //! ```text
 //! key                                                        value

@@ -1,8 +1,5 @@
-use uuid::Uuid;
-
 use super::*;
 use crate::controller::testing::Cluster;
-use crate::group::records::OffsetValue;
 use crate::metadata::mirrors::Properties;
 use crate::metadata::record::Record;
 
@@ -23,22 +20,4 @@ fn a_checkpoint_contains_no_password() {
     let image = snapshot::decode(&bytes).unwrap();
     assert_eq!(image.cluster_configs.get(&retention.0), Some(&retention.1));
     assert_eq!(image.cluster_configs.len(), 3);
-}
-
-#[test]
-fn offsets_are_read_back_and_a_truncated_copy_is_an_error() {
-    let value = OffsetValue {
-        offset: 42,
-        leader_epoch: 3,
-        metadata: "note".into(),
-        commit_timestamp_ms: 1000,
-        expire_timestamp_ms: None,
-        topic_id: Uuid::from_u128(7),
-    };
-    let record =
-        |partition| GroupRecord::Offset { group: "g".into(), topic: "t".into(), partition, value: Some(value.clone()) };
-    let records = [record(0), record(1)];
-    let bytes = encode_offsets(&records);
-    assert_eq!(decode_offsets(&bytes).unwrap(), records);
-    assert!(decode_offsets(&bytes[..bytes.len() - 1]).is_err());
 }

@@ -15,7 +15,7 @@ fn rules(entries: &[(Names<'_>, &str, f64)]) -> Rules {
         limits.insert((*key).to_owned(), Limit(*limit));
         quotas.0.insert(entity, limits);
     }
-    Rules::new(&quotas)
+    Rules::default().updated(&Quotas::default(), &quotas)
 }
 
 #[test]
@@ -98,7 +98,7 @@ proptest! {
                 quotas.0.insert(entity, limits);
             }
             rules = rules.updated(&before, &quotas);
-            prop_assert_eq!(&rules, &Rules::new(&quotas));
+            prop_assert_eq!(&rules, &Rules::default().updated(&Quotas::default(), &quotas));
         }
     }
 }

@@ -5,7 +5,6 @@ use uuid::Uuid;
 
 use super::builder::{MAX_RESETS, MIN_KEPT_MS};
 use super::*;
-use crate::metadata::checkpoint::{decode_offsets, encode_offsets};
 
 /// A negative offset gives a tombstone.
 fn record(offset: i64) -> Record {
@@ -145,17 +144,38 @@ fn the_offset_of_an_open_transaction_is_kept_until_it_is_truncated_or_overridden
     assert!(coordinator.copy(0).pending.is_empty());
 }
 
+/// The encoder of the releases that have only the first format.
+fn encode_first_format(records: &[Record]) -> Vec<u8> {
+    let mut out = Writer::new(false);
+    for record in records {
+        out.bytes(&record.key());
+        out.bytes(&record.value().unwrap());
+    }
+    out.finish()
+}
+
+/// The decoder of those releases.
+fn decode_first_format(bytes: &[u8]) -> Vec<Record> {
+    let (mut input, mut records) = (Reader::new(bytes), Vec::new());
+    while !input.rest().is_empty() {
+        let (key, value) = (input.bytes("key").unwrap(), input.bytes("value").unwrap());
+        records.extend(Record::decode(key, Some(value)).unwrap());
+    }
+    records
+}
+
 #[test]
-fn both_decoders_read_both_formats_and_a_later_format_is_rejected() {
+fn both_decoders_read_both_formats_and_a_truncated_copy_or_a_later_format_is_rejected() {
     let mut coordinator = Coordinator::new();
     coordinator.write(Write::Commit(0));
     coordinator.write(Write::Commit(100));
     coordinator.write(Write::Pending { producer: 1, offset: 50 });
     let copy = coordinator.copy(0);
     let (mut bytes, records) = (copy.encode(), Vec::from_iter(copy.records()));
-    assert_eq!(decode_offsets(&bytes).unwrap(), records);
-    let first = OffsetsCopy::decode(&encode_offsets(&records)).unwrap();
+    assert_eq!(decode_first_format(&bytes), records);
+    let first = OffsetsCopy::decode(&encode_first_format(&records)).unwrap();
     assert_eq!((Vec::from_iter(first.records()), first.header), (records, None));
+    assert!(OffsetsCopy::decode(&bytes[..bytes.len() - 1]).is_err());
     bytes[11] = 3;
     assert_eq!(OffsetsCopy::decode(&bytes).unwrap_err().to_string(), "format version 3 is unknown");
 }
