@@ -7,6 +7,7 @@ use std::net::IpAddr;
 use divan::{Bencher, black_box};
 use jackdaw_broker::Broker;
 use jackdaw_broker::authorizer::{Action, Asker};
+use jackdaw_broker::start::StartOptions;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::metadata::access::AccessChange;
 use jackdaw_broker_core::metadata::record::Record;
@@ -75,7 +76,8 @@ fn the_check_of_a_request(bencher: Bencher, users: usize) {
         listen: vec!["127.0.0.1:0".to_owned()],
         ..ConfigSources::default()
     };
-    let running = runtime.block_on(Broker::start(Config::load(&sources).unwrap().config)).unwrap();
+    let running =
+        runtime.block_on(Broker::start(Config::load(&sources).unwrap().config, StartOptions::default())).unwrap();
     let broker = running.broker.clone();
     let create = |at| AccessChange::AclCreated { id: Uuid::new_v4(), acl: rule(at, users) };
     let records: Vec<Record> = (0..RULES).map(|at| Record::AccessChanged { change: create(at) }).collect();

@@ -63,9 +63,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
-use jackdaw_storage::{
-    Append, AppendError, AppendOptions, Appended, Buffering, Log, Origin, StorageError, Ticket, TxnCheck,
-};
+use jackdaw_storage::{Append, AppendError, AppendOptions, Appended, Buffering, Log, Origin, StorageError, Ticket};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -161,20 +159,9 @@ pub struct Partition {
 }
 
 impl Partition {
-    /// Creates a partition for `log`, initially as the only replica: all records of the log are committed.
-    pub fn new(
-        topic: Arc<str>,
-        topic_id: Uuid,
-        index: i32,
-        log: Arc<Log>,
-        config: Arc<TopicConfig>,
-        flusher: Arc<Flusher>,
-    ) -> Arc<Partition> {
-        Partition::with_traffic(topic, topic_id, index, log, config, flusher, Arc::default())
-    }
-
-    /// [`Partition::new`] with the counters of its topic.
-    pub(crate) fn with_traffic(
+    /// Creates a partition for `log`, initially as the only replica: all records of the log are committed. `traffic` has the
+    /// counters of its topic.
+    pub(crate) fn new(
         topic: Arc<str>,
         topic_id: Uuid,
         index: i32,
@@ -381,13 +368,7 @@ impl Partition {
         look(&self.config.load())
     }
 
-    /// Puts a changed topic configuration into effect. A change of the mirror mode waits for the mirror's write in flight.
-    pub fn set_config(&self, config: Arc<TopicConfig>) {
-        self.mirror.try_set(config.mirror, std::time::Duration::MAX);
-        self.update_config(config);
-    }
-
-    /// [`Partition::set_config`] that never waits: it leaves the mirror mode to [`Partition::try_update_role`].
+    /// Puts a changed topic configuration into effect. It never waits: it leaves the mirror mode to [`Partition::try_update_role`].
     pub(crate) fn update_config(&self, config: Arc<TopicConfig>) {
         self.log().update_config(config.shared_log());
         let is_diskless = config.is_diskless() && !is_internal(&self.topic);
@@ -397,32 +378,6 @@ impl Partition {
             self.wake_followers();
         }
         self.notify_fetcher();
-    }
-
-    /// Appends batches in order, advances the high watermark if this is the only replica, and wakes waiting fetches. Pushes one
-    /// result per batch to `results`. Returns the leader epoch of the append, for [`Partition::durable`].
-    pub fn append(
-        self: &Arc<Self>,
-        batches: &[Batch],
-        origin: Origin,
-        now_ms: i64,
-        results: &mut Vec<Result<Appended, AppendError>>,
-    ) -> i32 {
-        self.append_checked(batches, origin, TxnCheck::None, now_ms, results)
-    }
-
-    /// [`Partition::append`] that also checks the transactions of the batches.
-    ///
-    /// On a slow disk, either method occupies a thread of the blocking pool, so the number of concurrent callers must be bounded.
-    pub fn append_checked(
-        self: &Arc<Self>,
-        batches: &[Batch],
-        origin: Origin,
-        check: TxnCheck,
-        now_ms: i64,
-        results: &mut Vec<Result<Appended, AppendError>>,
-    ) -> i32 {
-        self.append_now(Records::new(batches, origin, check), None, now_ms, results)
     }
 
     /// Appends on the calling thread. The `appending` guard is dropped as soon as the write has finished.
@@ -461,7 +416,7 @@ impl Partition {
         );
         if has_changed && !(Arc::ptr_eq(&self.location.load(), location) && Arc::ptr_eq(&self.settled_role(), &role)) {
             results.truncate(first);
-            return self.append_now(records, gate, now_ms, results);
+            return self.append(records, gate, now_ms, results);
         }
         let appended = results[first..].iter().zip(batches).filter_map(|(result, batch)| match result {
             Ok(appended) if !appended.duplicate => Some((appended, batch.bytes().len())),

@@ -63,7 +63,7 @@ use crate::topics::Topics;
 use crate::topics::log_dirs;
 use crate::topics::log_dirs::{DirsError, Opened};
 use crate::topics::quorum::Threads;
-use crate::topics::store::{Place, Store};
+use crate::topics::store::{QuorumDir, Store};
 
 /// Why a broker does not start. Each message says what to do about it.
 #[derive(Debug, thiserror::Error)]
@@ -156,27 +156,32 @@ fn check_kerberos(config: &Config, authentication: &Authentication) -> Result<()
     })
 }
 
+/// How a node reports its startup.
+#[derive(Clone, Copy, Debug)]
+pub struct StartOptions {
+    /// Is called with the description of each step.
+    pub progress: fn(&str),
+    /// The node serves, but `/readyz` fails until [`Running::release_readiness`].
+    pub is_held: bool,
+}
+
+impl Default for StartOptions {
+    fn default() -> StartOptions {
+        StartOptions { progress: |_| {}, is_held: false }
+    }
+}
+
 impl Broker {
     /// Opens the log directories, binds the listeners and serves. Must run on a multi-thread tokio runtime.
-    pub async fn start(config: Config) -> Result<Running, StartError> {
-        Broker::start_with_progress(config, |_| {}, false).await
-    }
-
-    /// Like [`Broker::start`], and calls `progress` with the description of each step.
-    /// With `is_held`, the node serves, but `/readyz` fails until [`Running::release_readiness`].
     ///
     /// A future is compiled in the crate that polls it, with every task that it spawns. Behind this function the server is
     /// compiled once, at this crate's level of optimization.
     #[inline(never)]
-    pub fn start_with_progress(
-        config: Config,
-        progress: fn(&str),
-        is_held: bool,
-    ) -> BoxFuture<'static, Result<Running, StartError>> {
-        Box::pin(Broker::start_up(config, progress, is_held))
+    pub fn start(config: Config, options: StartOptions) -> BoxFuture<'static, Result<Running, StartError>> {
+        Box::pin(Broker::start_up(config, options))
     }
 
-    async fn start_up(config: Config, progress: fn(&str), is_held: bool) -> Result<Running, StartError> {
+    async fn start_up(config: Config, StartOptions { progress, is_held }: StartOptions) -> Result<Running, StartError> {
         let clock = Arc::new(Clock::new());
         let authentication = Arc::new(Authentication::new(&config, clock.clone()));
         authentication.set_metadata_state(MetadataState::Missing);
@@ -279,12 +284,12 @@ impl Broker {
     ) -> Result<(Arc<Broker>, Option<Store>), StartError> {
         let Opened { flushers, failed, has_kafkas, cluster_id } = opened;
         let log_dirs: Vec<_> = flushers.iter().map(|flusher| flusher.dir().clone()).collect();
-        let find = if config.process_roles.controller || has_kafkas { Place::find } else { Place::of_observer };
-        let place = find(config.metadata_log_dir.as_deref(), &log_dirs, &failed)?;
+        let find = if config.process_roles.controller || has_kafkas { QuorumDir::find } else { QuorumDir::of_observer };
+        let quorum_dir = find(config.metadata_log_dir.as_deref(), &log_dirs, &failed)?;
         if join::is_alone(&config) {
-            place.check_is_mounted(&log_dirs)?;
+            quorum_dir.check_is_mounted(&log_dirs)?;
         }
-        let Place { folder, earlier } = place;
+        let QuorumDir { folder, earlier } = quorum_dir;
         let tiering = Tiering::open(&config, &cluster_id, &folder)?;
         let quorum = Arc::new(join::join(&config, &tls, threads, &folder, &log_dirs, &cluster_id, earlier.as_ref())?);
         let budget = config.queued_max_request_bytes.unwrap_or(limits::REQUEST_BUDGET_BYTES);
@@ -292,14 +297,7 @@ impl Broker {
         let cluster = Arc::new(Cluster::new(&config, &cluster_id, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;
         let config = Arc::new(ArcSwap::from_pointee(config));
-        let topics = Topics::open_supervised(
-            quorum,
-            flushers.clone(),
-            failed,
-            config.clone(),
-            clock.clone(),
-            supervisor.clone(),
-        )?;
+        let topics = Topics::open(quorum, flushers.clone(), failed, config.clone(), clock.clone(), supervisor.clone())?;
         let groups = Arc::new(Groups::new(config.clone(), clock.clone()));
         let transactions = Arc::new(Transactions::new(config.clone(), clock.clone()));
         let bucket_reader = tiering.as_ref().map(|tiering| BucketReader::new(tiering.remote.clone()));

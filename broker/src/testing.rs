@@ -7,29 +7,36 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::{Config, ConfigSources};
+use jackdaw_broker_core::metadata::catalog::Catalog;
+use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::quota::Worked;
 use jackdaw_protocol::messages::{Decodable, StrBytes, TopicName};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, OpenError, Operation, Origin};
+use jackdaw_storage::{LogConfig, LogDir, LogDirOptions, OpenError, Operation, Origin, TxnCheck};
 use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
 
 use crate::api::{ConnectionInfo, Context, Handler, Reply, Serving};
 use crate::broker::Broker;
 use crate::net::Outgoing;
-use crate::partition::{Flusher, Partition};
+use crate::partition::{Flusher, Partition, Records, View, Workers};
+use crate::spawn::Supervisor;
+use crate::start::StartOptions;
 use crate::start::{Running, StartError};
 use crate::topics::log_dirs::tests::inject;
+use crate::topics::quorum::MetadataQuorum;
+use crate::topics::{MetadataError, Topics};
 
 /// Starts a broker as soon as its directories are unlocked. In one process, a task of the previous broker may keep a lock for a
 /// moment after the shutdown, and so may a child process that another test is spawning.
 pub(crate) async fn start(config: Config) -> Running {
     let mut retries = 0..3_000;
     loop {
-        match Broker::start(config.clone()).await {
+        match Broker::start(config.clone(), StartOptions::default()).await {
             Err(StartError::LogDir(OpenError::Locked { .. })) if retries.next().is_some() => {}
             started => return started.unwrap(),
         }
@@ -154,11 +161,22 @@ impl TestBroker {
         self.broker().topics.create(&[command], false).remove(0).unwrap();
     }
 
+    /// Sets one config of a topic, without a check of its value.
+    pub(crate) fn configure(&self, topic: &str, name: &str, value: &str) {
+        let changed = |catalog: &Catalog| {
+            let topic = catalog.image().topic(topic).unwrap();
+            let mut configs = topic.configs.clone();
+            configs.insert(name.to_owned(), value.to_owned());
+            (vec![Record::TopicConfigsChanged { id: topic.id, configs }], ())
+        };
+        self.broker().topics.change(changed).unwrap();
+    }
+
     /// Appends a batch of one record for each timestamp to partition 0.
     pub(crate) fn append(&self, topic: &str, timestamps: &[i64]) {
         let mut results = Vec::new();
         let partition = self.broker().topics.find(topic, 0).unwrap();
-        partition.append(&[batch(timestamps)], Origin::Client, self.broker().clock.now_ms(), &mut results);
+        partition.append(from_client(&[batch(timestamps)]), None, self.broker().clock.now_ms(), &mut results);
         results.remove(0).unwrap();
     }
 
@@ -169,6 +187,35 @@ impl TestBroker {
         let version = topics.quorum().version();
         until("the metadata is published", || topics.progress().version >= version).await;
     }
+}
+
+/// The flusher of a directory that a test appends to on its own threads.
+pub(crate) fn flusher(dir: Arc<LogDir>, clock: Arc<Clock>) -> Arc<Flusher> {
+    Flusher::start(dir, clock.clone(), Workers::unlimited(), Supervisor::new(clock)).unwrap()
+}
+
+/// The topics of a node without a failed directory, and without a broker around them.
+pub(crate) fn open_topics(
+    quorum: Arc<MetadataQuorum>,
+    dirs: Vec<Arc<Flusher>>,
+    config: Arc<ArcSwap<Config>>,
+    clock: Arc<Clock>,
+) -> Result<Arc<Topics>, MetadataError> {
+    Topics::open(quorum, dirs, Vec::new(), config, clock.clone(), Supervisor::new(clock))
+}
+
+/// Gives a partition its role, and retries as the broker does while its log is busy.
+pub(crate) fn update_role(partition: &Arc<Partition>, view: &Arc<View>, image: &PartitionImage) {
+    if !partition.try_update_role(view, image) {
+        while !partition.retry_role(view, image) {
+            std::thread::yield_now();
+        }
+    }
+}
+
+/// A client's batches, without a check of their transactions.
+pub(crate) fn from_client(batches: &[Batch]) -> Records<'_> {
+    Records::new(batches, Origin::Client, TxnCheck::None)
 }
 
 /// A batch of one record for each timestamp.
@@ -201,8 +248,8 @@ pub(crate) fn on_full_disk(partition: &Partition) -> (tempfile::TempDir, Arc<Par
     let log = dir.create(&topic, id, 0, LogConfig::default()).unwrap();
     dir.create("late", Uuid::from_u128(8), 0, LogConfig::default()).unwrap_err();
     assert!(dir.is_full());
-    let flusher = Flusher::start(dir, Arc::new(Clock::new())).unwrap();
-    (temp, Partition::new(topic, id, 0, log, partition.topic_config(), flusher))
+    let flusher = flusher(dir, Arc::new(Clock::new()));
+    (temp, Partition::new(topic, id, 0, log, partition.topic_config(), flusher, Arc::default()))
 }
 
 /// A topic's name for a request.

@@ -122,18 +122,7 @@ impl Topics {
     ///
     /// # Errors
     /// The system refuses a thread.
-    pub fn open(
-        quorum: Arc<MetadataQuorum>,
-        dirs: Vec<Arc<Flusher>>,
-        failed_dirs: Vec<FailedDir>,
-        config: Arc<ArcSwap<Config>>,
-        clock: Arc<Clock>,
-    ) -> Result<Arc<Topics>, OpenError> {
-        Topics::open_supervised(quorum, dirs, failed_dirs, config, clock.clone(), Supervisor::new(clock))
-    }
-
-    /// [`Topics::open`] with the node's supervisor for its threads.
-    pub(crate) fn open_supervised(
+    pub(crate) fn open(
         quorum: Arc<MetadataQuorum>,
         dirs: Vec<Arc<Flusher>>,
         failed_dirs: Vec<FailedDir>,

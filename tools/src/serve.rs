@@ -18,6 +18,7 @@ use clap::{Args, FromArgMatches};
 use jackdaw_broker::Broker;
 use jackdaw_broker::start::Running;
 use jackdaw_broker::start::StartError;
+use jackdaw_broker::start::StartOptions;
 use jackdaw_broker_core::config::{
     Config, ConfigSources, Listener, Loaded, MIN_NODE_MEMORY, is_in_image, schemas, unused_volumes,
 };
@@ -328,7 +329,8 @@ async fn serve(
         std::process::exit(0);
     });
     let log_dirs = config.log_dirs.clone();
-    let started = Broker::start_with_progress(config, |step| notify::status(&format!("starting: {step}")), true).await;
+    let options = StartOptions { progress: |step| notify::status(&format!("starting: {step}")), is_held: true };
+    let started = Broker::start(config, options).await;
     while_starting.abort();
     let running = match started {
         Ok(running) => running,

@@ -520,7 +520,6 @@ fn only_check(
 
 fn not_altered(error: AlterConfigsError<AlterError>) -> Failure {
     match error {
-        AlterConfigsError::UnknownTopic => errors::unexpected(&"the topic of a config change is missing").into(),
         AlterConfigsError::Refused(error) => refusal(&error),
         AlterConfigsError::Storage(error) => errors::not_changed(&error),
     }

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::tasks::cleaner::run;
-use crate::testing::TestBroker;
+use crate::testing::{self, TestBroker};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leaderless_partition_limits_removal_only_if_it_has_other_replicas() {
@@ -70,7 +70,7 @@ fn dirty_log(dir: &Path, options: LogDirOptions) -> (Arc<Log>, Arc<Flusher>, Cle
     }
     assert_eq!(log.set_high_watermark(10), 10);
     let clock = Arc::new(Clock::new());
-    let flusher = Flusher::start(dir, clock.clone()).unwrap();
+    let flusher = testing::flusher(dir, clock.clone());
     let cleaner = Cleaner::new(Arc::default(), clock, vec![flusher.clone()]);
     (log, flusher, cleaner)
 }

@@ -199,11 +199,6 @@ impl Channel {
         self.shared(key, config)
     }
 
-    /// The same to a broker's.
-    pub fn peer(&self, host: &str, port: u16) -> Arc<Peer> {
-        self.shared((None, host.to_owned(), port, Calls::Short), || self.peer_config())
-    }
-
     /// A connection to a broker for one caller alone.
     pub(crate) fn unshared(&self, broker: i32, (host, port): (String, u16)) -> Peer {
         Peer::new(host, port, PeerConfig { expected: Some(self.cluster.identity_of(broker)), ..self.peer_config() })

@@ -16,6 +16,7 @@ use super::channel::Active;
 use crate::broker::Broker;
 use crate::start::Running;
 use crate::start::StartError;
+use crate::start::StartOptions;
 use crate::testing::{start, topic};
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -211,7 +212,7 @@ async fn a_broker_waits_as_long_as_is_set_for_another_one_of_its_id_to_end() {
     let configs = [config(dir.path(), 1, Some(ports[0]), &[voters]), config(dir.path(), 7, None, &settings)];
     let running = start_all(configs.into()).await;
     let elsewhere = tempfile::tempdir().unwrap();
-    let second = Broker::start(config(elsewhere.path(), 7, None, &settings));
+    let second = Broker::start(config(elsewhere.path(), 7, None, &settings), StartOptions::default());
     // By default it would wait for a minute.
     let refused = tokio::time::timeout(PATIENCE, second).await.unwrap().err().unwrap();
     assert!(matches!(refused, StartError::Refused(_)), "{refused}");
@@ -231,7 +232,7 @@ async fn a_node_that_was_alone_grows_into_three_and_shrinks_again_without_a_rebu
     let servers = format!("127.0.0.1:{}", ports[0]);
     let join = |node: i32, port: u16| {
         let config = config(dir.path(), node, Some(port), &[("controller.quorum.bootstrap.servers", &servers)]);
-        tokio::spawn(Broker::start(config))
+        tokio::spawn(Broker::start(config, StartOptions::default()))
     };
     let (second, third) = (join(2, ports[1]), join(3, ports[2]));
     let quorum = first.broker.topics.quorum().as_voter().unwrap().clone();
@@ -273,7 +274,7 @@ async fn a_directory_of_another_cluster_is_refused_and_stays_as_it_is() {
     start(config(dir.path(), 1, None, &[])).await.stop().await;
     let mut other = config(dir.path(), 1, None, &[]);
     other.cluster_id = Some("another".to_owned());
-    let refused = Broker::start(other).await.err().unwrap();
+    let refused = Broker::start(other, StartOptions::default()).await.err().unwrap();
     assert!(matches!(refused, StartError::LogDir(_)), "{refused}");
     start(config(dir.path(), 1, None, &[])).await.stop().await;
 }

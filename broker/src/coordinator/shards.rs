@@ -33,6 +33,7 @@ use super::batches;
 use super::machine::{Machine, ReleaseContext, Unserved};
 use super::outcome::Outcome;
 use super::timers::Timers;
+use crate::partition::Records;
 use crate::partition::{AppendMutex, Partition};
 use crate::spawn;
 use background::Background;
@@ -445,7 +446,8 @@ impl<M: Machine> Cell<M> {
     /// Appends batches, which end at the offset that is returned.
     pub(crate) fn append_checked(&self, batches: &[Batch], check: TxnCheck, now_ms: i64) -> Result<i64, AppendError> {
         let mut results = Vec::with_capacity(batches.len());
-        let epoch = self.partition.append_checked(batches, Origin::Coordinator, check, now_ms, &mut results);
+        let epoch =
+            self.partition.append(Records::new(batches, Origin::Coordinator, check), None, now_ms, &mut results);
         self.leader_epoch.store(epoch, Ordering::Release);
         let mut end = 0;
         for result in results {

@@ -63,8 +63,12 @@ impl Partition {
         self.append_at(&location, location.flusher.queue().begin_blocking(), records, gate, now_ms, results)
     }
 
-    /// Appends on the calling worker, or off the workers if that may have to wait for the disk.
-    pub(super) fn append_now(
+    /// Appends batches in order, advances the high watermark if this is the only replica, and wakes waiting fetches. Pushes one
+    /// result per batch to `results`. Returns the leader epoch of the append, for [`Partition::durable`].
+    ///
+    /// It runs on the calling worker, unless it may have to wait for the disk. Then it occupies a thread of the blocking pool, so
+    /// the number of concurrent callers must be bounded.
+    pub(crate) fn append(
         self: &Arc<Self>,
         records: Records<'_>,
         gate: Gate<'_>,

@@ -88,11 +88,6 @@ impl Wake for Signal {
 }
 
 impl Flusher {
-    /// Starts the first sync thread. More are started when a job finds no idle thread.
-    pub fn start(dir: Arc<LogDir>, clock: Arc<Clock>) -> std::io::Result<Arc<Flusher>> {
-        Flusher::start_for(dir, clock.clone(), Workers::unlimited(), Supervisor::new(clock))
-    }
-
     /// The disk space at its last measurement, if the directory is available.
     pub(crate) fn space(&self) -> Option<Space> {
         let space = *self.space.lock();
@@ -110,8 +105,8 @@ impl Flusher {
         *self.space.lock() = space;
     }
 
-    /// [`Flusher::start`] for a directory that request workers append to.
-    pub(crate) fn start_for(
+    /// Starts the first sync thread. More are started when a job finds no idle thread.
+    pub(crate) fn start(
         dir: Arc<LogDir>,
         clock: Arc<Clock>,
         workers: Arc<Workers>,

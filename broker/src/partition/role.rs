@@ -127,17 +127,7 @@ pub enum RoleTask {
 }
 
 impl Partition {
-    /// Takes the role that the metadata assigns to this broker. Must be called after each change of the partition, in order; an
-    /// image with an older leader epoch is ignored. If the leader changes, this waits for any write or truncation in flight.
-    pub fn update_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> RoleTask {
-        let (leader, before) = (view.leader_of(image), self.role.load_full());
-        if before.follows(leader, image.leader_epoch) {
-            return self.task_of(&before);
-        }
-        self.change_role(self.changing_role.lock(), view, image, leader, Duration::MAX).unwrap_or(RoleTask::Wait)
-    }
-
-    /// The body of [`Partition::update_role`], for a caller that holds the role lock. A new leader whose log lacks tiered records waits
+    /// The body of [`Partition::try_update_role`], for a caller that holds the role lock. A new leader whose log lacks tiered records waits
     /// as if there were no leader. Returns `None`, and changes nothing, if the change needs the append lock and that is not free within
     /// `patience`. Also `None` if the topic was undeleted and the markers that abort its open transactions cannot be appended.
     pub(crate) fn change_role(
@@ -673,14 +663,9 @@ impl Partition {
         Ok(())
     }
 
-    /// Truncates the log to `offset`, where it diverges from that of the leader of `epoch`. Returns false, and changes nothing,
-    /// if this broker no longer follows in that epoch.
-    pub fn truncate(&self, epoch: i32, offset: i64) -> Result<bool, StorageError> {
-        self.truncate_for(epoch, offset, Reason::Diverged)
-    }
-
-    /// Like [`Partition::truncate`], and stores `reason` with the discarded records, for `jackdaw log discarded`.
-    pub(crate) fn truncate_for(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
+    /// Truncates the log to `offset`, where it diverges from that of the leader of `epoch`. The discarded records are stored with
+    /// `reason`. Returns false, and changes nothing, if this broker no longer follows in that epoch.
+    pub(crate) fn truncate(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
         // The role must not change meanwhile: a follower's truncation never applies to a log that this broker leads.
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
@@ -691,14 +676,8 @@ impl Partition {
         Ok(follows)
     }
 
-    /// Discards the whole log and restarts it at `offset`, the log start offset of the leader of `epoch`. Returns false, and
-    /// changes nothing, if this broker no longer follows in that epoch.
-    pub fn restart_at(&self, epoch: i32, offset: i64) -> Result<bool, StorageError> {
-        self.restart_for(epoch, offset, Reason::Diverged)
-    }
-
-    /// Like [`Partition::restart_at`], and stores `reason` with the discarded records, for `jackdaw log discarded`.
-    pub(crate) fn restart_for(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
+    /// Like [`Partition::truncate`], but discards the whole log and restarts it at `offset`, the log start offset of the leader.
+    pub(crate) fn restart_at(&self, epoch: i32, offset: i64, reason: Reason) -> Result<bool, StorageError> {
         let _stays = self.changing_role.lock();
         let follows = self.follows_in(epoch);
         if follows {

@@ -20,8 +20,11 @@ use super::{NotDurable, Partition, RoleTask, View};
 const SLOW_DIRECTORY_PATIENCE: Duration = Duration::from_millis(1);
 
 impl Partition {
-    /// [`Partition::update_role`] that waits no longer than an append to the page cache takes. It also applies the mirror mode of
-    /// the topic's settings. If it returns `false`, the caller must call [`Partition::retry_role`] until that succeeds.
+    /// Takes the role that the metadata assigns to this broker, and the mirror mode of the topic's settings. Must be called after
+    /// each change of the partition, in order; an image with an older leader epoch is ignored.
+    ///
+    /// It waits no longer than an append to the page cache takes.
+    /// If it returns `false`, the caller must call [`Partition::retry_role`] until that succeeds.
     #[must_use]
     pub(crate) fn try_update_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> bool {
         let is_slow = self.log().flusher().queue().is_slow();

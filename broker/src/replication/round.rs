@@ -282,8 +282,8 @@ pub(super) fn truncate(followed: &Followed, truncation: Truncation, view: &View)
     let Truncation { offset, starts_over, reason, high_watermark } = truncation;
     let (topic, index) = (partition.topic(), partition.index());
     let done = match starts_over {
-        true => partition.restart_for(*epoch, offset, reason),
-        false => partition.truncate_for(*epoch, offset, reason),
+        true => partition.restart_at(*epoch, offset, reason),
+        false => partition.truncate(*epoch, offset, reason),
     };
     let done = done.or_else(|error| {
         if error.is_full_disk() && truncate_in_place(followed, truncation)? { Ok(true) } else { Err(error) }

@@ -26,6 +26,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::broker::Broker;
 use crate::start::Running;
+use crate::start::StartOptions;
 use crate::testing::topic;
 use crate::topics::log_dirs::tests::inject;
 
@@ -77,7 +78,8 @@ impl Scene {
         let runtime = builder.worker_threads(workers).enable_all().build().unwrap();
         let dirs = format!("{0}/a,{0}/b", root.path().display());
         let own = [("log.dirs", dirs.as_str()), ("listeners", "PLAINTEXT://127.0.0.1:0")];
-        let running = runtime.block_on(Broker::start(config(&[&own, settings].concat()))).unwrap();
+        let running =
+            runtime.block_on(Broker::start(config(&[&own, settings].concat()), StartOptions::default())).unwrap();
         let topics = &running.broker.topics;
         for name in ["slow", "fast"] {
             topics.create(&[CreateTopic::with_defaults(name)], false).remove(0).unwrap();

@@ -57,7 +57,7 @@ async fn clients_are_refused_and_the_port_is_held_while_the_logs_are_opened() {
     );
     let listeners = format!("PLAINTEXT://{address}");
     let settings = [("log.dirs", temp.path().to_str().unwrap()), ("listeners", &listeners)];
-    let running = Broker::start(config(&settings)).await.unwrap();
+    let running = Broker::start(config(&settings), StartOptions::default()).await.unwrap();
     let expected = (Some(std::io::ErrorKind::ConnectionRefused), Some(std::io::ErrorKind::AddrInUse));
     assert_eq!(*seen.lock(), Some(expected));
     std::net::TcpStream::connect(address).unwrap();

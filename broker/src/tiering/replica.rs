@@ -123,7 +123,7 @@ impl TieredReplica<'_> {
     }
 
     /// Records an election after which the bucket may have a better copy than the leader. To be called before
-    /// [`Partition::update_role`] with the same metadata.
+    /// [`Partition::try_update_role`] with the same metadata.
     pub(crate) fn set_uncertain_election(&self, image: &Image) {
         let id = self.partition.topic_id();
         if !image.tiered.owner.token.is_nil()
@@ -135,7 +135,7 @@ impl TieredReplica<'_> {
     }
 
     /// Applies the head and the topic's settings of tiering. To be called after either changes, and before
-    /// [`Partition::update_role`] with the same metadata.
+    /// [`Partition::try_update_role`] with the same metadata.
     pub(crate) fn set_head(&self, view: &View, head: Option<&Head>) {
         let remote = self.partition.with_config(|config| {
             config.remote.enabled.then(|| Tiering {

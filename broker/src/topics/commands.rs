@@ -23,7 +23,7 @@ use jackdaw_broker_core::metadata::{NotChanged, growth};
 use uuid::Uuid;
 
 use super::Topics;
-use super::error::{AlterConfigsError, ChangeError, DeleteTopicError};
+use super::error::{ChangeError, DeleteTopicError};
 use super::metadata_store::Writer;
 use super::registry::Topic;
 use crate::partition::Flusher;
@@ -223,25 +223,6 @@ impl Topics {
         result.map(drop)
     }
 
-    /// Replaces a topic's overrides by what `change` makes of them; running partitions follow at once. `change` runs
-    /// while no other command does, so that nobody's change is lost. Waits for the disk.
-    pub fn alter_topic_configs<E>(
-        &self,
-        topic: &str,
-        change: impl FnOnce(&Configs) -> Result<Configs, E>,
-    ) -> Result<(), AlterConfigsError<E>> {
-        self.command(|writer| {
-            let topic = writer.catalog.image().topic(topic).cloned().ok_or(AlterConfigsError::UnknownTopic)?;
-            let configs = change(&topic.configs).map_err(AlterConfigsError::Refused)?;
-            if configs == topic.configs {
-                return Ok(());
-            }
-            self.store
-                .commit(writer, vec![Record::TopicConfigsChanged { id: topic.id, configs }.into()])
-                .map_err(|error| AlterConfigsError::Storage(error.into()))
-        })
-    }
-
     /// Changes the metadata as the active controller: `decide` sees the current state and returns the records of the
     /// change, with a result for the caller. Changes are decided one at a time, so the records are applied to that state, which
     /// may include changes that are not committed yet: `decide` must keep nothing of it outside its result. When
@@ -280,13 +261,6 @@ impl Topics {
             let (record, first) = catalog.allocate_producer_ids(self.store.node_id);
             (vec![record], first..first + PRODUCER_ID_BLOCK)
         })
-    }
-
-    /// The first of [`Topics::allocate_producer_ids`], for programs that take one at a time.
-    pub fn next_producer_id(&self) -> Result<i64, ChangeError> {
-        let ids = self.allocate_producer_ids()?;
-        self.wait_published_for_request();
-        Ok(ids.start)
     }
 
     pub(super) fn rules<'a>(

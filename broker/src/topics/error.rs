@@ -81,8 +81,6 @@ impl From<ChangeError> for NotChanged {
 /// Why configs were not changed.
 #[derive(Debug, thiserror::Error)]
 pub enum AlterConfigsError<E> {
-    #[error("This server does not host this topic-partition.")]
-    UnknownTopic,
     /// The caller's own check.
     #[error("{0}")]
     Refused(E),

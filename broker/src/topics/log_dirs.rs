@@ -85,7 +85,7 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>, supervisor: &Arc<Supervi
                 if config.log_journal_max_bytes > 0 {
                     dir.set_buffer_budget(buffers.clone());
                 }
-                flushers.push(Flusher::start_for(Arc::new(dir), clock.clone(), workers.clone(), supervisor.clone())?);
+                flushers.push(Flusher::start(Arc::new(dir), clock.clone(), workers.clone(), supervisor.clone())?);
             }
             Err(error) if is_mistake(&error) => mistake = mistake.or(Some(error)),
             Err(error) => failed.push((path, error)),

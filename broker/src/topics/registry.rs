@@ -89,7 +89,7 @@ impl Topic {
     /// A partition of this topic that is not open yet.
     pub(super) fn new_partition(&self, index: usize, log: Arc<Log>, flusher: &Arc<Flusher>) -> Arc<Partition> {
         let (name, config, traffic) = (self.name().clone(), self.config.clone(), self.traffic.clone());
-        Partition::with_traffic(name, self.id(), index as i32, log, config, flusher.clone(), traffic)
+        Partition::new(name, self.id(), index as i32, log, config, flusher.clone(), traffic)
     }
 }
 

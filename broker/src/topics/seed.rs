@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use jackdaw_broker_core::config::{Config, ConfigSources, TopicConfig, topic};
+use jackdaw_broker_core::config::{Config, ConfigSources, topic};
 use jackdaw_broker_core::metadata::catalog::{ApplyError, Catalog};
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_storage::{LogDir, is_directory};
@@ -98,26 +98,11 @@ pub fn known(dir: &Arc<LogDir>, node_id: i32) -> Result<Known, MetadataError> {
     Ok(Known { topics, is_fresh: image.version == 0 })
 }
 
-/// Adds topics, all or none, led by `node_id`, and gives out no producer id below `next_producer_id` any more. On the
-/// disk when it returns.
+/// Adds everything in `seed` to the metadata, or nothing. `node_id` leads its topics. The change is on the disk when this returns.
 ///
 /// # Errors
 /// A topic of such a name or id exists; the metadata cannot be read or written.
-pub fn seed(
-    dir: &Arc<LogDir>,
-    node_id: i32,
-    topics: &[SeedTopic],
-    next_producer_id: i64,
-    now_ms: i64,
-) -> Result<(), MetadataError> {
-    add_seed(dir, node_id, &Seed { topics: topics.to_vec(), next_producer_id, ..Seed::default() }, now_ms)
-}
-
-/// Like [`seed`], with group configs and feature levels.
-///
-/// # Errors
-/// As [`seed`].
-pub fn add_seed(dir: &Arc<LogDir>, node_id: i32, seed: &Seed, now_ms: i64) -> Result<(), MetadataError> {
+pub fn seed(dir: &Arc<LogDir>, node_id: i32, seed: &Seed, now_ms: i64) -> Result<(), MetadataError> {
     let metadata = Metadata::open(dir, node_id)?;
     let seeded = add(&metadata, node_id, seed, now_ms);
     metadata.close();
@@ -196,10 +181,4 @@ pub fn accepted_configs(
         }
     }
     (accepted, refused)
-}
-
-/// How the logs of a topic with these settings are kept.
-pub fn log_config(configs: &BTreeMap<String, String>) -> jackdaw_storage::LogConfig {
-    let broker = Config::load(&ConfigSources::default()).ok().map(|loaded| loaded.config);
-    broker.map(|broker| TopicConfig::resolve(configs, &broker).log()).unwrap_or_default()
 }

@@ -129,17 +129,21 @@ pub fn log_config() -> LogConfig {
 }
 
 /// Where this node keeps the quorum's files, and the metadata log of an earlier release, if it has one to be taken over.
-pub struct Place {
+pub struct QuorumDir {
     pub folder: PathBuf,
     pub earlier: Option<Store>,
 }
 
-impl Place {
+impl QuorumDir {
     /// Finds the folder among `dirs`, or chooses one; `metadata` is `metadata.log.dir`.
     ///
     /// # Errors
     /// There are two, or the one that there was is not here.
-    pub fn find(metadata: Option<&Path>, dirs: &[Arc<LogDir>], failed: &[FailedDir]) -> Result<Place, MetadataError> {
+    pub fn find(
+        metadata: Option<&Path>,
+        dirs: &[Arc<LogDir>],
+        failed: &[FailedDir],
+    ) -> Result<QuorumDir, MetadataError> {
         let mut with_quorum = Vec::new();
         for dir in dirs {
             if is_directory(&quorum::folder(dir.path()))? {
@@ -149,12 +153,12 @@ impl Place {
         if let Some(dir) = metadata.filter(|metadata| dirs.iter().all(|dir| dir.path() != *metadata)) {
             let folder = quorum::folder(dir);
             if is_directory(&folder)? {
-                return Ok(Place { folder, earlier: Store::with_heir(dirs) });
+                return Ok(QuorumDir { folder, earlier: Store::with_heir(dirs) });
             }
             if let Some(found) = with_quorum.first().map(|dir| quorum::folder(dir.path())) {
                 return Err(MetadataError::Elsewhere { found, configured: folder });
             }
-            return Ok(Place { folder, earlier: Store::find(dirs)?.map(|(_, log)| log) });
+            return Ok(QuorumDir { folder, earlier: Store::find(dirs)?.map(|(_, log)| log) });
         }
         let mut found = with_quorum.into_iter();
         if let (Some(first), second) = (found.next(), found.next()) {
@@ -164,16 +168,16 @@ impl Place {
                     second: second.path().to_owned(),
                 });
             }
-            return Ok(Place { folder: quorum::folder(first.path()), earlier: Store::with_heir(dirs) });
+            return Ok(QuorumDir { folder: quorum::folder(first.path()), earlier: Store::with_heir(dirs) });
         }
         let preferred = metadata.and_then(|metadata| dirs.iter().find(|dir| dir.path() == metadata));
         match Store::find(dirs)? {
             Some((dir, log)) => {
                 let dir = preferred.unwrap_or(&dir);
-                Ok(Place { folder: quorum::folder(dir.path()), earlier: Some(log) })
+                Ok(QuorumDir { folder: quorum::folder(dir.path()), earlier: Some(log) })
             }
             None if !failed.is_empty() || is_part_of_something(dirs) => Err(absent(dirs, failed)),
-            None => Ok(Place { folder: quorum::folder(preferred.unwrap_or(&dirs[0]).path()), earlier: None }),
+            None => Ok(QuorumDir { folder: quorum::folder(preferred.unwrap_or(&dirs[0]).path()), earlier: None }),
         }
     }
 
@@ -182,10 +186,10 @@ impl Place {
         metadata: Option<&Path>,
         dirs: &[Arc<LogDir>],
         failed: &[FailedDir],
-    ) -> Result<Place, MetadataError> {
-        match Place::find(metadata, dirs, failed) {
+    ) -> Result<QuorumDir, MetadataError> {
+        match QuorumDir::find(metadata, dirs, failed) {
             Err(MetadataError::Absent { .. } | MetadataError::Elsewhere { .. }) => {
-                Ok(Place { folder: quorum::folder(dirs[0].path()), earlier: None })
+                Ok(QuorumDir { folder: quorum::folder(dirs[0].path()), earlier: None })
             }
             found => found,
         }

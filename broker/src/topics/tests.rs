@@ -16,7 +16,8 @@ use parking_lot::Mutex;
 
 use super::commands::new_topic_id;
 use super::*;
-use crate::testing::TestBroker;
+use crate::start::StartOptions;
+use crate::testing::{self, TestBroker};
 
 /// Everything that the metadata says but the leader epochs, which grow with each start.
 fn summary(broker: &TestBroker) -> String {
@@ -58,10 +59,11 @@ async fn the_metadata_is_the_same_after_a_restart() {
     broker.create("gone", 1, &[]);
     let topics = &broker.broker().topics;
     topics.delete(&[topics.topic("gone").unwrap().id()]).remove(0).unwrap();
-    topics.alter_topic_configs("kept", set("segment.bytes", "2000000")).unwrap();
+    broker.configure("kept", "segment.bytes", "2000000");
     topics.alter_broker_configs(None, false, set("log.retention.ms", "77")).unwrap();
     topics.alter_group_configs("g", set("consumer.session.timeout.ms", "50000")).unwrap();
-    topics.next_producer_id().unwrap();
+    topics.allocate_producer_ids().unwrap();
+    topics.wait_published_for_request();
     let before = summary(&broker);
     assert!(before.contains("metadata.version"), "a directory knows the level it was formatted with");
     let broker = broker.restart(&[]).await;
@@ -92,12 +94,10 @@ async fn changed_settings_reach_the_open_partitions() {
     broker.create("inherits", 1, &[]);
     let topics = &broker.broker().topics;
     let limit = |topic: &str| topics.find(topic, 0).unwrap().with_config(|config| config.max_message_bytes);
-    topics.alter_topic_configs("own", set("max.message.bytes", "4000")).unwrap();
+    broker.configure("own", "max.message.bytes", "4000");
     topics.alter_broker_configs(Some(1), false, set("message.max.bytes", "5000")).unwrap();
     assert_eq!((limit("own"), limit("inherits")), (4000, 5000));
     assert_eq!(topics.find("inherits", 0).unwrap().log().config().max_message_bytes, 5000);
-    let error = topics.alter_topic_configs("nowhere", set("retention.ms", "1")).unwrap_err();
-    assert!(matches!(error, AlterConfigsError::UnknownTopic));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -184,7 +184,8 @@ fn turn_back(data: &Path, id: Uuid) -> Arc<LogDir> {
     let dir = Arc::new(LogDir::open(data, LogDirOptions::new(1), &none, &|_| {}).unwrap());
     let configs = Configs::from([("retention.ms".to_owned(), "5".to_owned())]);
     let topic = seed::SeedTopic { name: "t".to_owned(), id, leader_epochs: vec![4, 0], configs };
-    seed::seed(&dir, 1, &[topic], 5000, 1).unwrap();
+    seed::seed(&dir, 1, &seed::Seed { topics: vec![topic], next_producer_id: 5000, ..seed::Seed::default() }, 1)
+        .unwrap();
     dir
 }
 
@@ -239,7 +240,7 @@ async fn a_start_that_ended_while_it_took_over_a_metadata_log_leaves_the_rest_to
 async fn partitions_go_to_the_log_directory_with_the_fewest() {
     let dirs = tempfile::tempdir().unwrap();
     let list = format!("{0}/a,{0}/b", dirs.path().display());
-    let running = crate::broker::Broker::start(config_with_dirs(&list)).await.unwrap();
+    let running = crate::broker::Broker::start(config_with_dirs(&list), StartOptions::default()).await.unwrap();
     let topics = &running.broker.topics;
     let command = CreateTopic { partitions: 7, ..CreateTopic::with_defaults("t") };
     topics.create(&[command], false).remove(0).unwrap();
@@ -332,10 +333,10 @@ fn while_the_controllers_own_disk_is_full_topics_are_made_that_others_have() {
     let config = Config::load(&jackdaw_broker_core::config::ConfigSources::default()).unwrap().config;
     let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
     let logs = LogDir::open(temp.path(), options, &|_| log.clone(), &|_| {}).unwrap();
-    let flusher = Flusher::start(Arc::new(logs), clock.clone()).unwrap();
+    let flusher = testing::flusher(Arc::new(logs), clock.clone());
     let quorum = MetadataQuorum::alone(1, &temp.path().join("quorum"), flusher.dir().cluster_id()).unwrap();
     let config = Arc::new(ArcSwap::from_pointee(config));
-    let topics = Topics::open(Arc::new(quorum), vec![flusher.clone()], Vec::new(), config, clock).unwrap();
+    let topics = testing::open_topics(Arc::new(quorum), vec![flusher.clone()], config, clock).unwrap();
     topics.host(None).unwrap();
     let create = |name: &str| topics.create(&[CreateTopic::with_defaults(name)], false).remove(0);
     is_full.store(true, Ordering::Relaxed);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use jackdaw_broker::Broker;
 use jackdaw_broker::start::Running;
+use jackdaw_broker::start::StartOptions;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::messages::{
@@ -48,7 +49,7 @@ impl Server {
             ..ConfigSources::default()
         };
         let loaded = Config::load(&sources).unwrap();
-        let running = Broker::start(loaded.config).await.unwrap();
+        let running = Broker::start(loaded.config, StartOptions::default()).await.unwrap();
         Server { running, settings, dir }
     }
 

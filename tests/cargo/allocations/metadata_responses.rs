@@ -6,6 +6,7 @@ use bytes::BytesMut;
 use jackdaw_broker::Broker;
 use jackdaw_broker::api::{self, ConnectionInfo, Context, Served, Serving};
 use jackdaw_broker::net::Outgoing;
+use jackdaw_broker::start::StartOptions;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::access::AccessChange;
@@ -33,7 +34,7 @@ async fn metadata_costs(partitions: usize, acls: usize) -> [Cost; 2] {
         listen: vec!["127.0.0.1:0".to_owned()],
         ..ConfigSources::default()
     };
-    let running = Broker::start(Config::load(&sources).unwrap().config).await.unwrap();
+    let running = Broker::start(Config::load(&sources).unwrap().config, StartOptions::default()).await.unwrap();
     let (listener, local) = running.listening[0].clone();
 
     let endpoint =

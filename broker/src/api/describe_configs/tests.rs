@@ -1,9 +1,6 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
-use std::convert::Infallible;
-
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::metadata::image::Configs;
 
 use super::*;
 use crate::testing::TestBroker;
@@ -30,8 +27,7 @@ async fn a_value_that_is_too_long_for_the_wire_hides_no_other() {
     let test = TestBroker::start(&[]).await;
     test.create("t", 1, &[]);
     // As it comes to be where one list after the other is appended.
-    let configs = Configs::from([(REPLICAS.to_owned(), ["0:1"; 10_000].join(","))]);
-    test.broker().topics.alter_topic_configs::<Infallible>("t", |_| Ok(configs)).unwrap();
+    test.configure("t", REPLICAS, &["0:1"; 10_000].join(","));
     let topic = DescribeConfigsResource::default().with_resource_type(2);
     let topic = topic.with_resource_name(StrBytes::from_static_str("t")).with_configuration_keys(None);
     for version in 1..=4 {

@@ -10,10 +10,9 @@ use jackdaw_broker_core::txn::{EndTxn, InitProducer, TxnVersion};
 use jackdaw_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use jackdaw_protocol::messages::{FindCoordinatorRequest, ResponseError as Code, WriteTxnMarkersRequest};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::Origin;
 
 use super::Marker;
-use crate::testing::{TestBroker, topic};
+use crate::testing::{self, TestBroker, topic};
 
 const PRODUCER: i64 = 7;
 
@@ -27,7 +26,7 @@ fn produce(test: &TestBroker, partition: i32, epoch: i16, sequence: i32) {
     builder.push(1_000, Some(b"k"), Some(b"v"), &[]);
     let (batch, mut results) = (Batch::check(builder.build()).unwrap(), Vec::new());
     let partition = test.broker().topics.find("t", partition).unwrap();
-    partition.append(&[batch], Origin::Client, 1_000, &mut results);
+    partition.append(testing::from_client(&[batch]), None, 1_000, &mut results);
     results.remove(0).unwrap();
 }
 
@@ -90,7 +89,7 @@ async fn a_coordinator_that_has_not_heard_of_the_next_one_does_not_sign_markers_
     let topic = broker.topics.topic(TRANSACTION_STATE).unwrap();
     for (index, image) in topic.image.partitions.iter().enumerate() {
         let next = PartitionImage { leader_epoch: image.leader_epoch + 1, ..image.clone() };
-        topic.partition(index as i32).unwrap().update_role(broker.topics.view(), &next);
+        testing::update_role(topic.partition(index as i32).unwrap(), broker.topics.view(), &next);
     }
     let (producer_id, producer_epoch) = producer;
     let end = EndTxn { producer_id, producer_epoch, commit: true, ..EndTxn::default() };

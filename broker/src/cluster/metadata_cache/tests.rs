@@ -32,8 +32,7 @@ async fn a_change_invalidates_only_its_topic_and_a_deletion_frees_its_entry() {
     let (test, cache, both) = (with_topics(4).await, MetadataCache::default(), variant(10, &[1, 2]));
     assert_eq!([scan(&cache, &test, &both), scan(&cache, &test, &both)], [0, 4]);
     let topics = &test.broker().topics;
-    let configs = [("retention.ms".to_owned(), "1000".to_owned())].into();
-    topics.alter_topic_configs::<std::convert::Infallible>("t0", |_| Ok(configs)).unwrap();
+    test.configure("t0", "retention.ms", "1000");
     assert_eq!((scan(&cache, &test, &both), stored(&cache)), (3, 4));
     let deleted = topics.topic("t1").unwrap();
     topics.delete(&[deleted.id()]).remove(0).unwrap();

@@ -8,8 +8,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Buffering, LogConfig, LogDir, LogDirOptions, Operation};
 
 use super::*;
-use crate::partition::Flusher;
-use crate::testing::{TestBroker, until};
+use crate::testing::{self, TestBroker, until};
 
 /// A replica with one unsynced record, in a log directory of its own whose segment syncs wait while `is_stalled` is set.
 fn unsynced_replica(like: &Partition, is_stalled: Arc<AtomicBool>) -> (tempfile::TempDir, Arc<Partition>) {
@@ -27,8 +26,8 @@ fn unsynced_replica(like: &Partition, is_stalled: Arc<AtomicBool>) -> (tempfile:
     let mut records = BatchBuilder::new(Codec::None);
     records.push(1, None, Some(b"x"), &[]);
     log.append_as_follower(0, &[Batch::check(records.build()).unwrap()], Buffering::Off, 1).unwrap();
-    let flusher = Flusher::start(dir, Arc::new(Clock::new())).unwrap();
-    (temp, Partition::new(like.topic().clone(), like.topic_id(), 0, log, like.topic_config(), flusher))
+    let flusher = testing::flusher(dir, Arc::new(Clock::new()));
+    (temp, Partition::new(like.topic().clone(), like.topic_id(), 0, log, like.topic_config(), flusher, Arc::default()))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,6 +9,7 @@ use uuid::Uuid;
 use super::*;
 use crate::partition::Reader;
 use crate::partition::cold_reads::Permits;
+use crate::testing;
 
 fn append(partition: &Partition) {
     let mut builder = BatchBuilder::new(Codec::None);
@@ -30,16 +31,16 @@ fn partition_with(dir: &std::path::Path, settings: &[(&str, &str)]) -> Arc<Parti
     let config = Arc::new(TopicConfig::resolve(&own, &Config::default()));
     let options = LogDirOptions { journal_bytes: 2 << 20, ..LogDirOptions::new(1) };
     let dir = LogDir::open(dir, options, &|_| config.log(), &|_| {}).unwrap();
-    let flusher = Flusher::start(Arc::new(dir), Arc::new(Clock::new())).unwrap();
+    let flusher = testing::flusher(Arc::new(dir), Arc::new(Clock::new()));
     let log = flusher.dir().create("t", Uuid::from_u128(7), 0, config.shared_log()).unwrap();
-    Partition::new("t".into(), Uuid::from_u128(7), 0, log, config, flusher)
+    Partition::new("t".into(), Uuid::from_u128(7), 0, log, config, flusher, Arc::default())
 }
 
 fn produce(partition: &Arc<Partition>) {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(1, None, Some(b"x"), &[]);
     let mut out = Vec::new();
-    partition.append(&[Batch::check(builder.build()).unwrap()], Origin::Client, 1, &mut out);
+    partition.append(testing::from_client(&[Batch::check(builder.build()).unwrap()]), None, 1, &mut out);
     out.remove(0).unwrap();
 }
 
@@ -120,10 +121,10 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
     for count in [1, limits::SYNC_THREADS as i32 + 1, 100] {
         let temp = tempfile::tempdir().unwrap();
         let dir = LogDir::open(temp.path(), LogDirOptions::new(1), &|_| config.log(), &|_| {}).unwrap();
-        let flusher = Flusher::start(Arc::new(dir), Arc::new(Clock::new())).unwrap();
+        let flusher = testing::flusher(Arc::new(dir), Arc::new(Clock::new()));
         let make = |index| {
             let log = flusher.dir().create("t", Uuid::from_u128(7), index, config.shared_log()).unwrap();
-            Partition::new("t".into(), Uuid::from_u128(7), index, log, config.clone(), flusher.clone())
+            Partition::new("t".into(), Uuid::from_u128(7), index, log, config.clone(), flusher.clone(), Arc::default())
         };
         let partitions: Vec<_> = (0..count).map(make).collect();
         for _ in 0..5 {

@@ -10,7 +10,9 @@ use uuid::Uuid;
 
 use super::*;
 use crate::partition::Flusher;
+use crate::partition::Records;
 use crate::partition::{BrokerView, Brokers};
+use crate::testing;
 
 /// Broker 1, with a replica of `t-0`. Brokers 1 to 3 are active, with the broker epochs 10, 20 and 30.
 struct Here {
@@ -36,10 +38,11 @@ fn here_with(settings: &Config, min_insync_replicas: i32) -> Here {
     let dir = Arc::new(LogDir::open(temp.path(), options, &|_| LogConfig::default(), &|_| {}).unwrap());
     let clock = Arc::new(Clock::new());
     let log = dir.create("t", Uuid::from_u128(7), 0, LogConfig::default()).unwrap();
-    let flusher = Flusher::start(dir, clock.clone()).unwrap();
+    let flusher = testing::flusher(dir, clock.clone());
     let mut config: TopicConfig = Config::default().topic_defaults;
     config.min_insync_replicas = min_insync_replicas;
-    let partition = Partition::new("t".into(), Uuid::from_u128(7), 0, log, Arc::new(config), flusher.clone());
+    let partition =
+        Partition::new("t".into(), Uuid::from_u128(7), 0, log, Arc::new(config), flusher.clone(), Arc::default());
     let view = View::new(settings, clock);
     let broker = |id: i32| (id, BrokerView { epoch: i64::from(id) * 10, is_active: true, rack: None });
     view.set_brokers((1..=3).map(broker).collect::<Brokers>());
@@ -51,9 +54,14 @@ fn image(leader: i32, leader_epoch: i32, isr: &[i32]) -> PartitionImage {
     PartitionImage { leader, leader_epoch, partition_epoch: leader_epoch, isr: isr.into(), ..new }
 }
 
+fn update_role(partition: &Arc<Partition>, view: &Arc<View>, image: &PartitionImage) -> RoleTask {
+    testing::update_role(partition, view, image);
+    partition.task_of(&partition.role.load())
+}
+
 impl Here {
     fn is(&self, leader: i32, epoch: i32) -> RoleTask {
-        self.partition.update_role(&self.view, &image(leader, epoch, &[1, 2, 3]))
+        update_role(&self.partition, &self.view, &image(leader, epoch, &[1, 2, 3]))
     }
 
     fn append(&self, value: &str) -> (Result<Appended, AppendError>, i32) {
@@ -61,7 +69,7 @@ impl Here {
         builder.push(1, None, Some(value.as_bytes()), &[]);
         let batch = Batch::check(builder.build()).unwrap();
         let mut results = Vec::new();
-        let epoch = self.partition.append(&[batch], Origin::Client, 1, &mut results);
+        let epoch = self.partition.append(testing::from_client(&[batch]), None, 1, &mut results);
         (results.remove(0), epoch)
     }
 
@@ -134,16 +142,16 @@ async fn a_leader_that_is_left_alone_in_sync_waits_for_no_follower_to_ask() {
     let (_, epoch) = here.append("a");
     let durable = here.partition.durable(1, epoch);
     let left = PartitionImage { partition_epoch: 4, ..image(1, 3, &[1]) };
-    here.partition.update_role(&here.view, &left);
+    update_role(&here.partition, &here.view, &left);
     soon(durable).await.unwrap();
     let (_, epoch) = here.append("b");
     soon(here.partition.durable(2, epoch)).await.unwrap();
     // The wait also ends when the leader becomes the only replica.
-    here.partition.update_role(&here.view, &PartitionImage { partition_epoch: 5, ..image(1, 3, &[1, 2]) });
+    update_role(&here.partition, &here.view, &PartitionImage { partition_epoch: 5, ..image(1, 3, &[1, 2]) });
     here.append("c").0.unwrap();
     let durable = here.partition.durable(3, epoch);
     let only = PartitionImage { leader_epoch: 4, partition_epoch: 6, ..PartitionImage::new([1].into()) };
-    here.partition.update_role(&here.view, &only);
+    update_role(&here.partition, &here.view, &only);
     soon(durable).await.unwrap();
 }
 
@@ -203,7 +211,7 @@ async fn a_broker_that_started_again_does_not_lead_in_the_epochs_of_its_former_l
     // A restarted broker also waits if it has the only replica.
     let alone = PartitionImage { leader_epoch: 5, ..PartitionImage::new([1].into()) };
     here.view.set_former_life(true);
-    assert_eq!(here.partition.update_role(&here.view, &alone), RoleTask::Wait);
+    assert_eq!(update_role(&here.partition, &here.view, &alone), RoleTask::Wait);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -220,7 +228,7 @@ async fn a_leader_whom_neither_controller_nor_followers_have_given_a_sign_lately
     here.fetch_in(Some(9), 2, 3, 0);
     assert!(here.partition.leadership_confirmed(), "a follower in sync has its answer, and asks again");
     let left = PartitionImage { partition_epoch: 4, ..image(1, 3, &[1, 3]) };
-    here.partition.update_role(&here.view, &left);
+    update_role(&here.partition, &here.view, &left);
     assert!(!here.partition.leadership_confirmed(), "one that is not in sync says nothing");
     here.view.heard(here.view.now());
     assert!(here.partition.leadership_confirmed(), "the controller lets it go on");
@@ -287,7 +295,7 @@ async fn who_waits_at_a_leader_that_nobody_answers_is_told_to_look_for_another_o
 #[tokio::test(flavor = "multi_thread")]
 async fn who_waits_for_a_replica_that_was_about_to_join_waits_no_longer_than_that_one_is_there() {
     let here = here(1);
-    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    update_role(&here.partition, &here.view, &image(1, 3, &[1]));
     here.fetch(2, 3, 0);
     let join = here.view.isr_requests_now().remove(0).proposal;
     let (_, epoch) = here.append("a");
@@ -303,16 +311,16 @@ async fn who_waits_for_a_replica_that_was_about_to_join_waits_no_longer_than_tha
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_alone_in_sync_is_sure_to_lead() {
     let here = here(1);
-    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    update_role(&here.partition, &here.view, &image(1, 3, &[1]));
     assert!(here.partition.leadership_confirmed(), "nobody else can be elected");
-    here.partition.update_role(&here.view, &PartitionImage { leader_epoch: 4, ..PartitionImage::new([1].into()) });
+    update_role(&here.partition, &here.view, &PartitionImage { leader_epoch: 4, ..PartitionImage::new([1].into()) });
     assert!(here.partition.leadership_confirmed());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_alone_below_the_minimum_is_sure_only_while_the_controller_hears_it_for_others_are_eligible() {
     let here = here(2);
-    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    update_role(&here.partition, &here.view, &image(1, 3, &[1]));
     assert!(!here.partition.leadership_confirmed());
     assert!(here.partition.knows_end(), "nothing says that it is cut off");
     here.view.asks_controller(Duration::ZERO);
@@ -329,7 +337,7 @@ async fn a_leader_alone_below_the_minimum_is_sure_only_while_the_controller_hear
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_alone_in_sync_is_not_sure_once_it_has_asked_for_another_to_join() {
     let here = here(1);
-    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    update_role(&here.partition, &here.view, &image(1, 3, &[1]));
     here.fetch(2, 3, 0);
     assert_eq!(here.view.isr_requests_now().len(), 1);
     assert!(!here.partition.leadership_confirmed(), "the controller may have let it, and made it leader");
@@ -338,7 +346,7 @@ async fn a_leader_alone_in_sync_is_not_sure_once_it_has_asked_for_another_to_joi
 #[tokio::test(flavor = "multi_thread")]
 async fn too_few_replicas_in_sync_are_told_before_anything_is_appended() {
     let here = here(2);
-    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    update_role(&here.partition, &here.view, &image(1, 3, &[1]));
     assert!(!here.partition.has_min_isr());
     assert_eq!(here.partition.in_sync(), (2, 1));
 }
@@ -346,13 +354,13 @@ async fn too_few_replicas_in_sync_are_told_before_anything_is_appended() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_too_few_replicas_have_is_committed_as_soon_as_fewer_are_asked_for() {
     let here = here(2);
-    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    update_role(&here.partition, &here.view, &image(1, 3, &[1]));
     here.append("a").0.unwrap();
     assert_eq!(here.partition.log().high_watermark(), 0);
     let mut config: TopicConfig = Config::default().topic_defaults;
     config.min_insync_replicas = 1;
-    here.partition.set_config(Arc::new(config));
-    here.partition.update_role(&here.view, &image(1, 3, &[1]));
+    here.partition.update_config(Arc::new(config));
+    update_role(&here.partition, &here.view, &image(1, 3, &[1]));
     assert_eq!(here.partition.log().high_watermark(), 1);
 }
 
@@ -375,10 +383,10 @@ async fn what_this_broker_leads_is_never_cut_for_a_leader_of_before() {
     let here = here(1);
     here.is(1, 3);
     here.append("a").0.unwrap();
-    assert!(!here.partition.truncate(2, 0).unwrap());
+    assert!(!here.partition.truncate(2, 0, Reason::Diverged).unwrap());
     here.is(2, 4);
     here.is(1, 5);
-    assert!(!here.partition.truncate(4, 0).unwrap());
+    assert!(!here.partition.truncate(4, 0, Reason::Diverged).unwrap());
     assert_eq!(here.partition.log().log_end_offset(), 1);
 }
 
@@ -405,7 +413,7 @@ fn a_log_that_is_being_cut_holds_up_no_change_that_leaves_its_leader() {
     let (partition, view) = (here.partition.clone(), here.view.clone());
     let changing = std::thread::spawn(move || {
         let left = PartitionImage { partition_epoch: 4, ..image(2, 3, &[2, 3]) };
-        tell.send(partition.update_role(&view, &left)).unwrap();
+        tell.send(update_role(&partition, &view, &left)).unwrap();
     });
     let task = told.recv_timeout(Duration::from_secs(20));
     drop(being_cut);
@@ -441,9 +449,9 @@ async fn who_leads_goes_on_with_what_it_knows_of_its_followers_when_replicas_are
         isr: [1].into(),
         ..PartitionImage::new(replicas.into())
     };
-    here.partition.update_role(&here.view, &replicas(&[1, 2], 1));
+    update_role(&here.partition, &here.view, &replicas(&[1, 2], 1));
     let before = here.partition.role.load_full();
-    here.partition.update_role(&here.view, &replicas(&[1, 2, 3], 2));
+    update_role(&here.partition, &here.view, &replicas(&[1, 2, 3], 2));
     let after = here.partition.role.load_full();
     let state = |role: &Role| role.leading().unwrap().state.clone();
     assert!(Arc::ptr_eq(&state(&before), &state(&after)), "who still holds the old role decides on what is known now");
@@ -453,7 +461,7 @@ async fn who_leads_goes_on_with_what_it_knows_of_its_followers_when_replicas_are
 async fn what_was_appended_by_the_only_replica_is_not_committed_once_there_are_others() {
     let here = here(1);
     let alone = PartitionImage { leader_epoch: 3, ..PartitionImage::new([1].into()) };
-    here.partition.update_role(&here.view, &alone);
+    update_role(&here.partition, &here.view, &alone);
     here.append("a").0.unwrap();
     assert!(here.partition.raise_alone(&here.partition.location.load(), 1));
     here.is(1, 3);
@@ -484,7 +492,7 @@ fn a_transaction_that_begins_while_the_log_is_moved_may_write_to_the_new_one() {
     moved.unwrap();
     let ticket = asking.unwrap().join().unwrap().expect("it has to be confirmed");
     let mut results = Vec::new();
-    from.partition.append_checked(&[batch], Origin::Client, TxnCheck::Open(ticket), 1, &mut results);
+    from.partition.append(Records::new(&[batch], Origin::Client, TxnCheck::Open(ticket)), None, 1, &mut results);
     results.remove(0).unwrap();
 }
 
@@ -511,7 +519,7 @@ fn a_log_that_is_moved_while_the_leader_changes_takes_nothing_of_the_last_one() 
         let (partition, view) = (from.partition.clone(), from.view.clone());
         changing = Some(std::thread::spawn(move || {
             begins.send(()).unwrap();
-            partition.update_role(&view, &image(3, 4, &[1, 2, 3]))
+            update_role(&partition, &view, &image(3, 4, &[1, 2, 3]))
         }));
         begun.recv().unwrap();
         // Let the other thread run until it blocks on the old log, which the move has locked.
@@ -548,7 +556,7 @@ async fn follower_with_write_caching_syncs_a_marker_before_it_acknowledges_it() 
     let here = here(1);
     let mut cached = TopicConfig::clone(&here.partition.topic_config());
     cached.write_caching = true;
-    here.partition.set_config(Arc::new(cached));
+    here.partition.update_config(Arc::new(cached));
     here.is(2, 3);
     assert_eq!(here.partition.on_disk(), i64::MAX);
     let marker = EndTransactionMarker { committed: true, producer_id: 7, producer_epoch: 0, coordinator_epoch: 0 };
@@ -566,7 +574,7 @@ fn nothing_is_committed_without_an_eligible_replica_until_the_isr_is_confirmed()
         here.append("a").0.unwrap();
         let mut fenced = PartitionImage { partition_epoch: 4, ..image(1, leader_epoch, &[1]) };
         fenced.rare.get_or_insert_default().elr = vec![2, 3];
-        here.partition.update_role(&here.view, &fenced);
+        update_role(&here.partition, &here.view, &fenced);
         assert_eq!(here.partition.log().high_watermark(), 0, "[DATA_LOSS]");
         let proposal = here.view.isr_requests_now().remove(0).proposal;
         assert_eq!((proposal.partition_epoch, &proposal.isr[..]), (4, &[(1, 10)][..]));

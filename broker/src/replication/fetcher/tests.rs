@@ -39,7 +39,8 @@ async fn a_replica_that_was_taken_away_and_given_back_is_followed_though_the_rou
     let new = {
         let Followed { partition, epoch, .. } = &old;
         let (log, config) = (partition.log().clone(), partition.topic_config());
-        let partition = Partition::new(partition.topic().clone(), key.0, 0, log, config, partition.flusher());
+        let partition =
+            Partition::new(partition.topic().clone(), key.0, 0, log, config, partition.flusher(), Arc::default());
         Followed { partition, epoch: *epoch, turn: FetcherToken::default(), last_failure: LastLoggedFailure::default() }
     };
     assigned.put(key, new.clone());
@@ -362,7 +363,7 @@ async fn an_idle_partition_is_requested_again_when_its_topic_accepts_larger_batc
     fetcher.session.answered(7);
     let mut config = jackdaw_broker_core::config::TopicConfig::clone(&own.partition.topic_config());
     config.max_message_bytes = 30 << 20;
-    own.partition.set_config(Arc::new(config));
+    own.partition.update_config(Arc::new(config));
     assert!(fetcher.prepare().await.partitions[0].1.max_bytes >= 30 << 20);
 }
 

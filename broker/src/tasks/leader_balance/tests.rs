@@ -13,7 +13,7 @@ async fn a_boolean_that_was_stored_as_it_was_written_is_stored_as_one() {
     let test = TestBroker::start(&[]).await;
     test.create("t", 1, &[]);
     let (broker, written) = (test.broker(), as_one("True"));
-    broker.topics.alter_topic_configs::<Infallible>("t", |_| Ok(written.clone())).unwrap();
+    written.iter().for_each(|(name, value)| test.configure("t", name, value));
     broker.topics.alter_broker_configs::<Infallible>(None, false, |_| Ok(written.clone())).unwrap();
     store_settings_alike(broker);
     let image = broker.topics.image();

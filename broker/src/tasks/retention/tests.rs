@@ -6,11 +6,11 @@ use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_protocol::messages::{OffsetCommitRequest, StrBytes};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{Operation, Origin};
+use jackdaw_storage::Operation;
 
 use super::*;
 use crate::http::metrics::text;
-use crate::testing::{TestBroker, batch, topic, until};
+use crate::testing::{self, TestBroker, batch, topic, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_leader_deletes_expired_records_and_reports_what_a_group_loses() {
@@ -65,7 +65,12 @@ async fn retention_and_producer_expiry_continue_while_another_directory_hangs() 
     let healthy = topics.find("healthy", 0).unwrap();
     let mut idempotent = BatchBuilder::new(Codec::None).producer(7, 0, 0);
     idempotent.push(1, None, Some(b"v"), &[]);
-    healthy.append(&[Batch::check(idempotent.build()).unwrap(), batch(&[1])], Origin::Client, 1, &mut Vec::new());
+    healthy.append(
+        testing::from_client(&[Batch::check(idempotent.build()).unwrap(), batch(&[1])]),
+        None,
+        1,
+        &mut Vec::new(),
+    );
     until("retention deletes the records", || healthy.log().log_start_offset() == 2).await;
     until("the producer expires", || healthy.log().producers().is_empty()).await;
 }

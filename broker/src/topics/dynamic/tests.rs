@@ -12,7 +12,7 @@ use jackdaw_broker_core::metadata::record::Registration;
 use jackdaw_storage::{LogDir, LogDirOptions};
 
 use super::*;
-use crate::partition::Flusher;
+use crate::testing;
 use crate::topics::{MetadataQuorum, OpenError};
 
 fn open(dir: &Path, overrides: &[(&str, &str)]) -> Result<(Arc<Topics>, Arc<ArcSwap<Config>>), OpenError> {
@@ -22,9 +22,9 @@ fn open(dir: &Path, overrides: &[(&str, &str)]) -> Result<(Arc<Topics>, Arc<ArcS
     let clock = Arc::new(Clock::new());
     let log = config.load().topic_defaults.log();
     let logs = LogDir::open(dir, LogDirOptions::new(1), &|_| log.clone(), &|_| {}).unwrap();
-    let flusher = Flusher::start(Arc::new(logs), clock.clone()).unwrap();
+    let flusher = testing::flusher(Arc::new(logs), clock.clone());
     let quorum = MetadataQuorum::alone(1, &dir.join("quorum"), flusher.dir().cluster_id())?;
-    let topics = Topics::open(Arc::new(quorum), vec![flusher], Vec::new(), config.clone(), clock)?;
+    let topics = testing::open_topics(Arc::new(quorum), vec![flusher], config.clone(), clock)?;
     if let Err(error) = topics.host(None) {
         close(topics);
         return Err(error);

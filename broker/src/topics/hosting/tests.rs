@@ -15,8 +15,8 @@ use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptio
 use uuid::Uuid;
 
 use super::*;
-use crate::testing::TestBroker;
-use crate::topics::Topics;
+use crate::start::StartOptions;
+use crate::testing::{self, TestBroker};
 use crate::topics::verdict::found_logs::FoundLogs;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,7 +86,7 @@ fn with_dirs(root: &Path) -> Config {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_on_a_disk_that_was_replaced_comes_back_from_those_who_have_it_and_stays_offline_where_nobody_has() {
     let root = tempfile::tempdir().unwrap();
-    let running = crate::broker::Broker::start(with_dirs(root.path())).await.unwrap();
+    let running = crate::broker::Broker::start(with_dirs(root.path()), StartOptions::default()).await.unwrap();
     let topics = &running.broker.topics;
     let node = running.broker.node_id();
     let own = registration(node + 1, far_epoch(node + 1));
@@ -117,9 +117,9 @@ fn no_empty_log_replaces_a_missing_one_while_the_former_life_of_the_broker_may_s
     let (root, clock) = (tempfile::tempdir().unwrap(), Arc::new(Clock::new()));
     let dir = LogDir::open(root.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {}).unwrap();
     let quorum = Arc::new(MetadataQuorum::alone(1, &root.path().join("quorum"), dir.cluster_id()).unwrap());
-    let flusher = Flusher::start(Arc::new(dir), clock.clone()).unwrap();
+    let flusher = testing::flusher(Arc::new(dir), clock.clone());
     let config = Arc::new(ArcSwap::from_pointee(with_dirs(root.path())));
-    let topics = Topics::open(quorum, vec![flusher.clone()], Vec::new(), config, clock).unwrap();
+    let topics = testing::open_topics(quorum, vec![flusher.clone()], config, clock).unwrap();
     topics.quorum().wait_alone().unwrap();
     let commit = |records: &[Record]| topics.change(|_| (records.to_vec(), ())).unwrap();
     let led_by = |leader, id, epoch| {
@@ -166,7 +166,7 @@ fn of_two_logs_of_a_partition_the_one_of_the_later_leader_epoch_is_kept_though_t
         let dir = LogDir::open(&path, options, &|_| LogConfig::default(), &|_| {}).unwrap();
         let log = dir.create("t", id, 0, LogConfig::default()).unwrap();
         epochs.iter().for_each(|epoch| append(&log, *epoch));
-        Flusher::start(Arc::new(dir), Arc::new(Clock::new())).unwrap()
+        testing::flusher(Arc::new(dir), Arc::new(Clock::new()))
     };
     // The disk that was away ends with records that nobody else has taken.
     let dirs = [open("away", &[5, 5, 5]), open("here", &[5, 6])];
@@ -197,7 +197,7 @@ fn a_damaged_log_of_a_partition_gives_way_to_one_that_lacks_records_only_where_o
         let mut bytes = std::fs::read(&file).unwrap();
         bytes[8] = 0x7f; // the length of the first batch
         std::fs::write(&file, bytes).unwrap();
-        let dirs = ["here", "away"].map(|name| Flusher::start(Arc::new(open(name)), Arc::new(Clock::new())).unwrap());
+        let dirs = ["here", "away"].map(|name| testing::flusher(Arc::new(open(name)), Arc::new(Clock::new())));
         assert!(dirs[0].dir().logs()[0].quarantine().is_some());
         let mut catalog = Catalog::default();
         let [registered, unfenced] = registered(1, registration(1, 1));

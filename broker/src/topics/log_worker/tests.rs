@@ -13,12 +13,12 @@ use jackdaw_broker_core::controller::{election_defaults, registration::fence};
 use jackdaw_broker_core::metadata::catalog::{CreateTopic, CreateTopicError};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{LogDir, LogDirOptions, Operation, Origin};
+use jackdaw_storage::{LogDir, LogDirOptions, Operation};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
 use super::*;
-use crate::partition::Flusher;
+use crate::testing;
 use crate::topics::{FindError, MetadataQuorum, Topics};
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -52,11 +52,11 @@ impl Node {
         let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
         let dirs = [("a", slow), ("b", LogDirOptions::new(1))].map(|(name, options)| {
             let dir = LogDir::open(&root.path().join(name), options, &|_| log.clone(), &|_| {}).unwrap();
-            Flusher::start(Arc::new(dir), clock.clone()).unwrap()
+            testing::flusher(Arc::new(dir), clock.clone())
         });
         let quorum = MetadataQuorum::alone(1, &root.path().join("quorum"), dirs[0].dir().cluster_id()).unwrap();
         let shared = Arc::new(ArcSwap::new(config.clone()));
-        let topics = Topics::open(Arc::new(quorum), dirs.to_vec(), Vec::new(), shared, clock).unwrap();
+        let topics = testing::open_topics(Arc::new(quorum), dirs.to_vec(), shared, clock).unwrap();
         topics.host(None).unwrap();
         let mut own = registration(1, far_epoch(1));
         own.incarnation = topics.view().incarnation();
@@ -221,7 +221,7 @@ fn a_failed_creation_does_not_roll_back_a_topic_that_has_records() {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(1, None, Some(b"v"), &[]);
     let partition = node.topics.find("slow", 1).unwrap();
-    partition.append(&[Batch::check(builder.build()).unwrap()], Origin::Client, 1, &mut Vec::new());
+    partition.append(testing::from_client(&[Batch::check(builder.build()).unwrap()]), None, 1, &mut Vec::new());
     node.resume.as_ref().unwrap().send(Err(std::io::ErrorKind::StorageFull.into())).unwrap();
     assert!(matches!(client.join().unwrap(), Err(CreateTopicError::Storage(_))));
     assert_eq!(node.topics.find("slow", 1).unwrap().log().log_end_offset(), 1);

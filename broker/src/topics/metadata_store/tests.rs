@@ -71,7 +71,7 @@ async fn failed_group_fails_every_result_that_was_decided_on_its_state() {
     let overtake = |_: &Catalog| {
         let record = quorum.catalog().allocate_producer_ids(9).0;
         quorum.as_voter().unwrap().propose_blocking(command(quorum.version(), &[record])).unwrap();
-        (Vec::<Record>::new(), ())
+        (Vec::new(), ())
     };
     let is_not_changed = || matches!(create(topics, "a"), Err(CreateTopicError::Storage(_)));
     let results = queued(topics, &[&is_not_changed, &is_not_changed, &|| topics.store.change(overtake).is_err()]);
@@ -83,7 +83,7 @@ async fn failed_group_fails_every_result_that_was_decided_on_its_state() {
 async fn panic_in_a_later_change_fails_the_group_instead_of_blocking_it() {
     let test = TestBroker::start(&[]).await;
     let topics = &test.broker().topics;
-    let panics = || catch_unwind(AssertUnwindSafe(|| topics.store.change::<Record, ()>(|_| panic!("a bug")))).is_err();
+    let panics = || catch_unwind(AssertUnwindSafe(|| topics.store.change::<()>(|_| panic!("a bug")))).is_err();
     assert_eq!(queued(topics, &[&|| topics.allocate_producer_ids().is_err(), &panics]), [true; 2]);
     assert!(topics.allocate_producer_ids().is_ok() && topics.store.oldest_command().is_none());
 }
@@ -92,7 +92,13 @@ async fn panic_in_a_later_change_fails_the_group_instead_of_blocking_it() {
 async fn change_that_is_committed_alone_follows_the_group_before_it() {
     let test = TestBroker::start(&[]).await;
     let topics = &test.broker().topics;
-    let configure = || topics.alter_topic_configs::<()>("a", |_| Ok([("retention.ms".into(), "7".into())].into()));
+    let configure = || {
+        topics.command(|writer| {
+            let (id, configs) =
+                (writer.catalog.image().topic("a").unwrap().id, [("retention.ms".into(), "7".into())].into());
+            topics.store.commit(writer, vec![Record::TopicConfigsChanged { id, configs }])
+        })
+    };
     assert_eq!(queued(topics, &[&|| create(topics, "a").is_ok(), &|| configure().is_ok()]), [true; 2]);
     assert_eq!(topics.image().topic("a").unwrap().configs["retention.ms"], "7");
 }
@@ -101,7 +107,7 @@ async fn change_that_is_committed_alone_follows_the_group_before_it() {
 async fn decision_that_keeps_its_state_sees_no_uncommitted_change() {
     let test = TestBroker::start(&[]).await;
     let topics = &test.broker().topics;
-    let is_committed = |catalog: &Catalog| (Vec::<Record>::new(), catalog.image().version == topics.quorum().version());
+    let is_committed = |catalog: &Catalog| (Vec::new(), catalog.image().version == topics.quorum().version());
     let (grouped, committed) =
         (|| topics.store.change(is_committed).unwrap(), || topics.store.change_committed(is_committed).unwrap());
     assert_eq!(queued(topics, &[&|| create(topics, "a").is_ok(), &grouped, &committed]), [true, false, true]);

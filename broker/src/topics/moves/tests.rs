@@ -8,10 +8,12 @@ use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::metadata::catalog::CreateTopic;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{LogDir, LogDirOptions, Operation, Origin};
+use jackdaw_storage::{LogDir, LogDirOptions, Operation};
 
 use super::*;
 use crate::broker::Broker;
+use crate::start::StartOptions;
+use crate::testing;
 use crate::topics::{MetadataQuorum, Topics};
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
@@ -20,7 +22,7 @@ fn append(partition: &Arc<Partition>) {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.push(1, None, Some(b"v"), &[]);
     let batch = Batch::check(builder.build()).unwrap();
-    partition.append(&[batch], Origin::Client, 1, &mut Vec::new());
+    partition.append(testing::from_client(&[batch]), None, 1, &mut Vec::new());
 }
 
 /// Of a broker with two log directories.
@@ -42,11 +44,11 @@ fn host_one_record(root: &Path, [a, b]: [LogDirOptions; 2]) -> (Arc<Topics>, [Ar
     let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
     let flushers = [("a", a), ("b", b)].map(|(name, options)| {
         let dir = LogDir::open(&root.join(name), options, &|_| log.clone(), &|_| {}).unwrap();
-        Flusher::start(Arc::new(dir), clock.clone()).unwrap()
+        testing::flusher(Arc::new(dir), clock.clone())
     });
     let quorum = MetadataQuorum::alone(1, &root.join("quorum"), flushers[0].dir().cluster_id()).unwrap();
     let config = Arc::new(ArcSwap::from_pointee(config));
-    let topics = Topics::open(Arc::new(quorum), flushers.to_vec(), Vec::new(), config, clock).unwrap();
+    let topics = testing::open_topics(Arc::new(quorum), flushers.to_vec(), config, clock).unwrap();
     topics.host(None).unwrap();
     topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     append(&topics.partition("t", 0).unwrap());
@@ -85,7 +87,7 @@ async fn is_moved(partition: &Partition, to: &Arc<Flusher>) {
 async fn a_move_begins_again_when_the_log_is_cut_where_it_parts_from_its_leaders() {
     let root = tempfile::tempdir().unwrap();
     // A batch or two a second.
-    let running = Broker::start(two_dirs(root.path(), (RATE, "100"))).await.unwrap();
+    let running = Broker::start(two_dirs(root.path(), (RATE, "100")), StartOptions::default()).await.unwrap();
     let topics = &running.broker.topics;
     topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     let partition = topics.partition("t", 0).unwrap();
@@ -103,7 +105,7 @@ async fn a_move_begins_again_when_the_log_is_cut_where_it_parts_from_its_leaders
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_moved_partition_left_behind_is_not_in_the_way_of_the_next_topic_of_its_name() {
     let root = tempfile::tempdir().unwrap();
-    let running = Broker::start(two_dirs(root.path(), (RATE, "1000000"))).await.unwrap();
+    let running = Broker::start(two_dirs(root.path(), (RATE, "1000000")), StartOptions::default()).await.unwrap();
     let topics = &running.broker.topics;
     let create = || topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     let first = create();
@@ -123,7 +125,8 @@ async fn what_a_moved_partition_left_behind_is_not_in_the_way_of_the_next_topic_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_moved_is_synced_as_flush_ms_says_though_nobody_writes_to_it_any_more() {
     let root = tempfile::tempdir().unwrap();
-    let running = Broker::start(two_dirs(root.path(), ("log.flush.interval.ms", "1"))).await.unwrap();
+    let running =
+        Broker::start(two_dirs(root.path(), ("log.flush.interval.ms", "1")), StartOptions::default()).await.unwrap();
     let topics = &running.broker.topics;
     topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     let partition = topics.partition("t", 0).unwrap();
@@ -173,7 +176,7 @@ fn metadata_take_effect_while_a_slow_disk_takes_in_what_was_copied_of_a_moved_pa
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_that_is_too_long_to_move_is_reported_before_an_unknown_directory() {
     let root = tempfile::tempdir().unwrap();
-    let running = Broker::start(two_dirs(root.path(), (RATE, "1000000"))).await.unwrap();
+    let running = Broker::start(two_dirs(root.path(), (RATE, "1000000")), StartOptions::default()).await.unwrap();
     let moved = |length| running.broker.topics.move_partition(&"x".repeat(length), 0, "unknown");
     assert!(matches!(moved(213), Err(MoveError::UnknownDir(_))));
     assert!(matches!(moved(214), Err(MoveError::Storage(jackdaw_storage::StorageError::BadName { .. }))));

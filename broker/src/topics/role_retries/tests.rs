@@ -6,11 +6,12 @@ use jackdaw_broker_core::config::MirrorMode;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker};
-use jackdaw_storage::{AppendError, Appended, Operation, Origin};
+use jackdaw_storage::discard::Reason;
+use jackdaw_storage::{AppendError, Appended, Operation, Origin, TxnCheck};
 
 use super::*;
 use crate::mirror::replica::MirrorLeader;
-use crate::partition::NotDurable;
+use crate::partition::{NotDurable, Records};
 use crate::testing::{Hang, TestBroker, batch, until};
 
 const ID: Uuid = Uuid::from_u128(1001);
@@ -39,7 +40,7 @@ fn led_by(leader: i32, epoch: i32, isr: &[i32]) -> Record {
 
 fn append(partition: &Arc<Partition>, batch: Batch, origin: Origin) -> Result<Appended, AppendError> {
     let mut results = Vec::new();
-    partition.append(&[batch], origin, 1, &mut results);
+    partition.append(Records::new(&[batch], origin, TxnCheck::None), None, 1, &mut results);
     results.remove(0)
 }
 
@@ -69,7 +70,7 @@ async fn a_leader_with_a_hung_append_steps_down_at_once_and_never_acknowledges_i
     test.publish(vec![led_by(2, 2, &[1, 2])]).await;
     assert!(matches!(waiting.await, Err(NotDurable::NotLeader)));
     assert_eq!(partition.leader_and_epoch(), (2, 2));
-    assert!(!partition.truncate(2, 0).unwrap(), "it follows only after the append");
+    assert!(!partition.truncate(2, 0, Reason::Diverged).unwrap(), "it follows only after the append");
 
     // Even if it leads again by then.
     test.publish(vec![led_by(1, 3, &[1, 2])]).await;
@@ -122,7 +123,8 @@ async fn a_follower_leads_only_after_its_hung_truncation() {
     }
     test.publish(vec![led_by(2, 2, &[1, 2])]).await;
     until("it follows", || !partition.is_suspended()).await;
-    let late = hung((&hang, Operation::Truncate), &partition, |partition| partition.truncate(2, 1)).await;
+    let late =
+        hung((&hang, Operation::Truncate), &partition, |partition| partition.truncate(2, 1, Reason::Diverged)).await;
     test.publish(vec![led_by(1, 3, &[1, 2])]).await;
     assert!(!partition.is_leader());
     hang.resume();
@@ -131,12 +133,17 @@ async fn a_follower_leads_only_after_its_hung_truncation() {
     assert_eq!(partition.with_leader(|leader| leader.epoch_start()), Some(1));
 }
 
+fn follow_mirror(partition: &Partition) {
+    let mut config = TopicConfig::clone(&partition.topic_config());
+    config.mirror = MirrorMode::Following;
+    partition.update_config(Arc::new(config));
+    assert!(partition.mirror().try_set(MirrorMode::Following, Duration::MAX));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_mirror_becomes_writable_only_after_its_hung_append() {
     let (test, hang, partition) = replica(1).await;
-    let mut config = TopicConfig::clone(&partition.topic_config());
-    config.mirror = MirrorMode::Following;
-    partition.set_config(Arc::new(config));
+    follow_mirror(&partition);
     let late =
         hung((&hang, Operation::Write), &partition, |it| MirrorLeader::new(it, 1).append(0, &[batch(&[1])], 1)).await;
     // The metadata has no mirror, so new settings end that mode.
@@ -163,9 +170,7 @@ async fn a_topic_is_deleted_while_an_append_hangs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_is_not_suspended_within_its_epoch() {
     let (test, hang, partition) = replica(1).await;
-    let mut config = TopicConfig::clone(&partition.topic_config());
-    config.mirror = MirrorMode::Following;
-    partition.set_config(Arc::new(config));
+    follow_mirror(&partition);
     let late =
         hung((&hang, Operation::Write), &partition, |it| MirrorLeader::new(it, 1).append(0, &[batch(&[1])], 1)).await;
     let configs = [("retention.ms".to_owned(), "-1".to_owned())].into();

@@ -11,11 +11,13 @@ use jackdaw_broker_core::txn::{Ending, InitProducer, Partitions, TransactionalId
 use jackdaw_protocol::messages::FindCoordinatorRequest;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::Origin;
+use jackdaw_storage::TxnCheck;
 use uuid::Uuid;
 
 use super::*;
 use crate::coordinator::verification_state::Question;
 use crate::partition::Flusher;
+use crate::partition::Records;
 use crate::testing::TestBroker;
 use crate::transactions::verification;
 
@@ -96,7 +98,12 @@ async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_sam
     batch.push(0, None, Some(b"v"), &[]);
     let partition = broker.topics.find("t", 0).unwrap();
     let mut results = Vec::new();
-    partition.append(&[Batch::check(batch.build()).unwrap()], Origin::Coordinator, 0, &mut results);
+    partition.append(
+        Records::new(&[Batch::check(batch.build()).unwrap()], Origin::Coordinator, TxnCheck::None),
+        None,
+        0,
+        &mut results,
+    );
     results.remove(0).unwrap();
 
     let ending = Ending {

@@ -288,7 +288,7 @@ impl Target {
                 group_configs: plan.group_configs.clone(),
                 feature_levels: plan.downgraded_features.clone(),
             };
-            seed::add_seed(&dir, node_id, &seed, now_ms)?;
+            seed::seed(&dir, node_id, &seed, now_ms)?;
             Ok(dir.close()?)
         });
         // Whether it went well or not, the metadata tells what holds.

@@ -10,12 +10,11 @@ use jackdaw_protocol::messages::fetch_request::{ForgottenTopic, ReplicaState};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, PatternType, Permission, WILDCARD};
-use jackdaw_storage::Origin;
 
 use super::*;
 use crate::partition::retained_sets::PARTITIONS_PER_CONNECTION;
 use crate::peer::{Peer, PeerConfig};
-use crate::testing::until;
+use crate::testing::{self, until};
 
 const TOPIC: Uuid = Uuid::from_u128(7_000);
 const PARTITIONS: i32 = 40;
@@ -51,7 +50,7 @@ fn append(test: &TestBroker, index: i32) -> i32 {
     builder.push(1, None, Some(b"v"), &[]);
     let batch = Batch::check(builder.build()).unwrap();
     let size = batch.bytes().len() as i32;
-    partition(test, index).append(&[batch], Origin::Client, 1, &mut Vec::new());
+    partition(test, index).append(testing::from_client(&[batch]), None, 1, &mut Vec::new());
     size
 }
 

@@ -4,6 +4,7 @@ use jackdaw_broker_core::metadata::names::MAX_NAME_LENGTH;
 use jackdaw_protocol::messages::fetch_request::ForgottenTopic;
 
 use super::*;
+use crate::testing;
 
 const VERSION: i16 = 12;
 
@@ -57,7 +58,7 @@ async fn partitions_that_returned_records_are_served_last_next_time() {
     test.append("t", &[1]);
     assert_eq!(listed(&test.serve(VERSION, request((id, 1), "t", &[])).await), [0]);
     let other = test.broker().topics.find("t", 1).unwrap();
-    other.append(&[crate::testing::batch(&[1])], jackdaw_storage::Origin::Client, 1, &mut Vec::new());
+    other.append(testing::from_client(&[crate::testing::batch(&[1])]), None, 1, &mut Vec::new());
     assert_eq!(listed(&test.serve(VERSION, request((id, 2), "t", &[])).await), [1, 0]);
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, mpsc};
 use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::record::{Endpoint, Record, Registration};
 use jackdaw_protocol::messages::ApiVersionsRequest;
-use jackdaw_storage::{Operation, Origin};
+use jackdaw_storage::Operation;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::peer::{Peer, PeerConfig};
-use crate::testing::{Hang, TestBroker, batch, until};
+use crate::testing::{self, Hang, TestBroker, batch, until};
 
 /// Broker 1 with two log directories, and a registration of broker 2 that needs no heartbeats.
 async fn start() -> (TestBroker, Hang) {
@@ -50,7 +50,7 @@ async fn a_hung_write_moves_leadership_except_of_the_last_replica_and_its_direct
     hang.begin(Operation::Write, "t-0/00000000000000000000.log");
     let append = std::thread::spawn(move || {
         let mut results = Vec::new();
-        last_replica.append(&[batch(&[1])], Origin::Client, 1, &mut results);
+        last_replica.append(testing::from_client(&[batch(&[1])]), None, 1, &mut results);
         results.remove(0)
     });
     until("the replicated partition has a new leader", || leader(&test, "t", 2) == 2).await;
@@ -119,7 +119,7 @@ async fn a_replica_whose_disk_hung_stays_eligible_and_leads_when_its_successor_i
     let partition = topics.find("t", 0).unwrap();
     hang.begin(Operation::Write, "t-0/00000000000000000000.log");
     let append = std::thread::spawn(move || {
-        partition.append(&[batch(&[1])], Origin::Client, 1, &mut Vec::new());
+        partition.append(testing::from_client(&[batch(&[1])]), None, 1, &mut Vec::new());
     });
     until("the partition has a new leader", || leader(&test, "t", 0) == 2).await;
     hang.resume();

@@ -5,7 +5,7 @@ use jackdaw_storage::AppendOptions;
 use jackdaw_storage::Origin;
 
 use super::*;
-use crate::testing::TestBroker;
+use crate::testing::{self, TestBroker};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn idle_producers_are_evicted_first_and_active_ones_only_from_copied_logs() {
@@ -18,7 +18,7 @@ async fn idle_producers_are_evicted_first_and_active_ones_only_from_copied_logs(
             let mut batch = BatchBuilder::new(Codec::None).producer(id, 0, 0);
             batch.push(now_ms - ago_ms, None, Some(b"v"), &[]);
             let batch = jackdaw_protocol::records::Batch::check(batch.build()).unwrap();
-            partitions[index].append(&[batch], Origin::Client, now_ms - ago_ms, &mut Vec::new());
+            partitions[index].append(testing::from_client(&[batch]), None, now_ms - ago_ms, &mut Vec::new());
         }
     };
     let logs = [0, 1].map(|index| partitions[index].log());

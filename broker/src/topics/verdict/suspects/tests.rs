@@ -13,7 +13,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{Append, AppendOptions, LogConfig, LogDir, LogDirOptions, Origin};
 
 use super::*;
-use crate::partition::Flusher;
+use crate::testing;
 use crate::topics::MetadataQuorum;
 
 const ID: Uuid = Uuid::from_u128(1001);
@@ -54,11 +54,11 @@ impl Node {
         tamper(root.path());
         let dir = open_dir(root.path());
         let quorum = Arc::new(MetadataQuorum::alone(1, &root.path().join("quorum"), dir.cluster_id()).unwrap());
-        let flusher = Flusher::start(Arc::new(dir), clock.clone()).unwrap();
+        let flusher = testing::flusher(Arc::new(dir), clock.clone());
         let overrides = vec![("log.dirs".to_owned(), root.path().display().to_string())];
         let config = Config::load(&ConfigSources { overrides, ..ConfigSources::default() }).unwrap().config;
         let config = Arc::new(ArcSwap::from_pointee(config));
-        let node = Node { root, topics: Topics::open(quorum, vec![flusher], Vec::new(), config, clock).unwrap() };
+        let node = Node { root, topics: testing::open_topics(quorum, vec![flusher], config, clock).unwrap() };
         node.topics.quorum().wait_alone().unwrap();
         (1..=2).for_each(|broker| node.commit(&registered(broker, registration(broker, broker.into()))));
         node.commit(&[created(ID), state]);
