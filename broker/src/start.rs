@@ -73,7 +73,7 @@ pub enum StartError {
     LogDir(#[from] jackdaw_storage::OpenError),
     /// The metadata cannot be read.
     #[error(transparent)]
-    Topics(#[from] crate::topics::OpenError),
+    Topics(#[from] crate::topics::MetadataError),
     /// Two entries of `log.dirs` are one directory.
     #[error("{} and {} in log.dirs are the same directory: list it once", first.display(), second.display())]
     SameDirectory {

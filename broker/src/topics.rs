@@ -87,7 +87,6 @@ pub use moves::{FutureReplica, MoveError};
 pub use quorum::MetadataQuorum;
 pub use registry::{FindError, Registry, Topic};
 /// Why the metadata cannot be read at start.
-pub use store::MetadataError as OpenError;
 pub use store::MetadataError;
 use store::{Store, TAKEN_OVER_AT_ONCE};
 use verdict::found_logs::FoundLogs;
@@ -129,7 +128,7 @@ impl Topics {
         config: Arc<ArcSwap<Config>>,
         clock: Arc<Clock>,
         supervisor: Arc<Supervisor>,
-    ) -> Result<Arc<Topics>, OpenError> {
+    ) -> Result<Arc<Topics>, MetadataError> {
         let store = MetadataStore::new(quorum.clone(), config.clone(), clock.clone());
         let hosting =
             Hosting::start(quorum, dirs, failed_dirs, config, clock, supervisor).map_err(MetadataError::Thread)?;

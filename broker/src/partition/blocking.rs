@@ -81,12 +81,7 @@ impl Partition {
 
     /// Appends at once if that needs no wait, and otherwise through the queue of the log's directory. Must run on its own task,
     /// not in a response future (see `DiskQueue`).
-    pub(crate) async fn append_queued(self: &Arc<Self>, records: Records<'_>, results: &mut Results) -> i32 {
-        self.append_gated(records, None, results).await
-    }
-
-    /// [`Partition::append_queued`] with a gate for unknown producers.
-    pub(crate) async fn append_gated(
+    pub(crate) async fn append_queued(
         self: &Arc<Self>,
         records: Records<'_>,
         gate: Gate<'_>,

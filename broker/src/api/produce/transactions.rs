@@ -88,7 +88,7 @@ impl ProduceRun {
         let mut results = Vec::with_capacity(1);
         let partition = &self.items[item].partition;
         self.epochs[item] =
-            partition.append_gated(records, Some(&self.rejections.gate(broker, partition)), &mut results).await;
+            partition.append_queued(records, Some(&self.rejections.gate(broker, partition)), &mut results).await;
         if let Some(result) = results.pop() {
             self.settle_append(broker, item, result);
         }

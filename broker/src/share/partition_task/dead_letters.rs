@@ -180,7 +180,7 @@ async fn append(broker: &Broker, topic: &Topic, index: i32, batch: Bytes, within
     let (batches, mut results) = ([partition.on_disk_thread(validate).await?], Vec::with_capacity(1));
     FullValidation::default().check(broker, partition, &batches[0]).await.map_err(|failure| failure.reason())?;
     let records = Records::new(&batches, Origin::Client, TxnCheck::None);
-    let epoch = partition.append_queued(records, &mut results).await;
+    let epoch = partition.append_queued(records, None, &mut results).await;
     let appended = results.pop().ok_or("the append has no result")?.map_err(|error| error.to_string())?;
     let durable = tokio::time::timeout(within, partition.durable(appended.last_offset + 1, epoch)).await;
     durable.map_err(|_| "timed out waiting for the ISR")?.map_err(|error| error.to_string())

@@ -13,9 +13,9 @@ use jackdaw_storage::{LogDir, LogDirOptions};
 
 use super::*;
 use crate::testing;
-use crate::topics::{MetadataQuorum, OpenError};
+use crate::topics::{MetadataError, MetadataQuorum};
 
-fn open(dir: &Path, overrides: &[(&str, &str)]) -> Result<(Arc<Topics>, Arc<ArcSwap<Config>>), OpenError> {
+fn open(dir: &Path, overrides: &[(&str, &str)]) -> Result<(Arc<Topics>, Arc<ArcSwap<Config>>), MetadataError> {
     let overrides = overrides.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let config = Config::load(&ConfigSources { overrides, ..ConfigSources::default() }).unwrap().config;
     let config = Arc::new(ArcSwap::from_pointee(config));
