@@ -32,7 +32,7 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_protocol::misuse::AnyMisuse;
+use jackdaw_protocol::misuse::Misuse;
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, mpsc};
 
@@ -127,7 +127,7 @@ impl Clients {
             };
         }
         // A client with default settings reaches that limit.
-        if observation.kind == AnyMisuse::InFlightLimit { log!(info) } else { log!(warn) }
+        if observation.kind == Misuse::InFlightLimit { log!(info) } else { log!(warn) }
     }
 
     /// The findings that have not expired.
@@ -139,7 +139,7 @@ impl Clients {
     pub(crate) fn collect(&self, scrape: &mut Scrape) {
         let findings = self.findings();
         let mut counts = scrape.gauges("jackdaw_client_misuse_findings", "Current findings of client misuse, by kind");
-        for kind in AnyMisuse::all() {
+        for kind in Misuse::ALL {
             let count = findings.iter().filter(|finding| finding.observation.kind == kind).count();
             counts.add(&Labels::new(&[("kind", &kind.name())]), count);
         }

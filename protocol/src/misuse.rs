@@ -17,11 +17,13 @@ pub enum Misuse {
     EndlessRebalances,
     /// Most records of the client have one key, so they go to one of the topic's partitions.
     HotKey,
+    /// An idempotent producer sends each partition in a request of its own, and is limited by its five requests in flight.
+    InFlightLimit,
 }
 
 impl Misuse {
     /// Every kind.
-    pub const ALL: [Misuse; 7] = [
+    pub const ALL: [Misuse; 8] = [
         Misuse::ConnectionPerMessage,
         Misuse::MetadataLoop,
         Misuse::TinyBatches,
@@ -29,6 +31,7 @@ impl Misuse {
         Misuse::SmallFetchSize,
         Misuse::EndlessRebalances,
         Misuse::HotKey,
+        Misuse::InFlightLimit,
     ];
 
     /// The name in responses, logs and metrics.
@@ -41,41 +44,12 @@ impl Misuse {
             Misuse::SmallFetchSize => "small-fetch-size",
             Misuse::EndlessRebalances => "endless-rebalances",
             Misuse::HotKey => "hot-key",
+            Misuse::InFlightLimit => "in-flight-limit",
         }
     }
 
     /// The kind with this name; `None` for a kind of a later release.
     pub fn from_name(name: &str) -> Option<Misuse> {
         Misuse::ALL.into_iter().find(|kind| kind.name() == name)
-    }
-}
-
-/// Every kind, including those that the released [`Misuse`] lacks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum AnyMisuse {
-    /// A kind of release 0.2.0.
-    Released(Misuse),
-    /// An idempotent producer sends each partition in a request of its own, and is limited by its five requests in flight.
-    InFlightLimit,
-}
-
-impl From<Misuse> for AnyMisuse {
-    fn from(kind: Misuse) -> AnyMisuse {
-        AnyMisuse::Released(kind)
-    }
-}
-
-impl AnyMisuse {
-    /// Every kind.
-    pub fn all() -> impl Iterator<Item = AnyMisuse> {
-        Misuse::ALL.into_iter().map(AnyMisuse::Released).chain([AnyMisuse::InFlightLimit])
-    }
-
-    /// The name in responses, logs and metrics.
-    pub const fn name(self) -> &'static str {
-        match self {
-            AnyMisuse::Released(kind) => kind.name(),
-            AnyMisuse::InFlightLimit => "in-flight-limit",
-        }
     }
 }

@@ -9,9 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jackdaw_broker_core::group::GroupError;
-use jackdaw_broker_core::group::streams::heartbeat::{
-    EndpointList, EndpointPartitions, Extras, FullResponse, Heartbeat, Response,
-};
+use jackdaw_broker_core::group::streams::heartbeat::{EndpointList, EndpointPartitions, Heartbeat, Response};
 use jackdaw_broker_core::group::streams::layout::StatusCode;
 use jackdaw_broker_core::group::streams::member_settings::MemberSettings;
 use jackdaw_broker_core::group::streams::records::Endpoint;
@@ -41,14 +39,14 @@ const MISSING_CLIENT_TAGS: i8 = 6;
 
 impl Handler for StreamsGroupHeartbeatRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<StreamsGroupHeartbeatResponse> {
-        let (heartbeat, extras) = match admit(&self, ctx) {
+        let heartbeat = match admit(&self, ctx) {
             Ok(request) => request,
             Err(failure) => return Reply::Now(failed(failure)),
         };
         let (group, member_id) = (self.group_id.as_str(), wire(&self.member_id));
-        let (group_id, instance_id) = (wire(group), extras.instance_id.clone());
+        let (group_id, instance_id) = (wire(group), heartbeat.instance_id.clone());
         let outcome = ctx.broker.groups.member_step(&ctx.connection.principal().name, group, |shard, step| {
-            shard.full_streams_heartbeat(group, heartbeat, extras, step)
+            shard.streams_heartbeat(group, heartbeat, step)
         });
         if self.member_epoch == 0 {
             misuse::joined(ctx.broker, group);
@@ -56,7 +54,7 @@ impl Handler for StreamsGroupHeartbeatRequest {
         let (broker, connection, client_id) = (ctx.broker.clone(), ctx.connection.clone(), ctx.client_id.cloned());
         let (api_key, api_version) = (ctx.api_key, ctx.api_version);
         reply(outcome, move |result| {
-            let FullResponse { mut response, endpoints, settings } = match result {
+            let mut response = match result {
                 Ok(response) => response,
                 Err(error) => return failed(member_failure(error, &group_id, &member_id, instance_id.as_deref())),
             };
@@ -66,11 +64,11 @@ impl Handler for StreamsGroupHeartbeatRequest {
             if let Some(status) = response.statuses.iter_mut().find(|it| it.code == StatusCode::MissingInternalTopics) {
                 status.detail += &internal_topics::create(&response.missing_topics, &ctx);
             }
-            let mut message = to_message(response).with_member_id(member_id);
-            if let Some(settings) = settings {
-                add_settings(&mut message, &settings);
+            let mut message = to_message(&response).with_member_id(member_id);
+            if let Some(settings) = &response.settings {
+                add_settings(&mut message, settings);
             }
-            match endpoints.map(|list| list_endpoints(&list, &ctx)) {
+            match response.endpoints.map(|list| list_endpoints(&list, &ctx)) {
                 // The member still gets its tasks. With an old epoch, its next heartbeat requests the list again.
                 Some(None) => message.endpoint_information_epoch = message.endpoint_information_epoch.wrapping_sub(1),
                 listed => message.partitions_by_user_endpoint = listed.flatten(),
@@ -81,12 +79,11 @@ impl Handler for StreamsGroupHeartbeatRequest {
 }
 
 /// Authorizes, converts and validates the request.
-fn admit(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<(Heartbeat, Extras), Failure> {
+fn admit(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<Heartbeat, Failure> {
     ctx.check_heartbeat_feature(&STREAMS_VERSION)?;
     ctx.check(Operation::Read, ResourceType::Group, &request.group_id)?;
     let heartbeat = from_message(request, ctx).map_err(failure)?;
-    let extras = to_extras(request, ctx).map_err(failure)?;
-    heartbeat.validate_with(&request.group_id, &extras).map_err(failure)?;
+    heartbeat.validate(&request.group_id).map_err(failure)?;
     if let Some(topology) = &heartbeat.topology {
         topology.validate().map_err(|message| failure(GroupError::InvalidTopology(message)))?;
         topology.topics().try_for_each(|topic| ctx.check(Operation::Describe, ResourceType::Topic, topic))?;
@@ -96,7 +93,7 @@ fn admit(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<(H
         }
         ensure_open(ctx).map_err(failure)?;
     }
-    Ok((heartbeat, extras))
+    Ok(heartbeat)
 }
 
 fn failure(error: GroupError) -> Failure {
@@ -148,9 +145,13 @@ fn from_message(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Re
     // Before they are converted, which multiplies their size.
     Heartbeat::check_tag_count(request.client_tags.as_ref().map_or(0, Vec::len))?;
     let endpoint = |it: &request::Endpoint| Endpoint::default().with_host(owned(&it.host)).with_port(it.port);
+    let offsets = |list: &[request::TaskOffset]| {
+        TaskOffsets::new(list.iter().map(|it| (it.subtopology_id.as_str(), it.partition, it.offset)))
+    };
     Ok(Heartbeat {
         member_id: owned(&request.member_id),
         member_epoch: request.member_epoch,
+        instance_id: owned_or_none(request.instance_id.as_ref()),
         endpoint_epoch: request.endpoint_information_epoch,
         client_id: ctx.client_id().into(),
         client_host: ctx.client_host().into(),
@@ -158,21 +159,12 @@ fn from_message(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Re
         rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout| *timeout >= 0),
         topology: request.topology.as_ref().map(to_topology),
         owned: owned_tasks,
+        task_offsets: request.task_offsets.as_deref().map(offsets).transpose()?,
+        task_end_offsets: request.task_end_offsets.as_deref().map(offsets).transpose()?,
         process_id: owned_or_none(request.process_id.as_ref()),
         endpoint: request.user_endpoint.as_ref().map(endpoint),
         client_tags: request.client_tags.as_deref().map(to_pairs),
         shutdown: request.shutdown_application,
-    })
-}
-
-fn to_extras(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<Extras, GroupError> {
-    let offsets = |list: &[request::TaskOffset]| {
-        TaskOffsets::new(list.iter().map(|it| (it.subtopology_id.as_str(), it.partition, it.offset)))
-    };
-    Ok(Extras {
-        instance_id: owned_or_none(request.instance_id.as_ref()),
-        task_offsets: request.task_offsets.as_deref().map(offsets).transpose()?,
-        task_end_offsets: request.task_end_offsets.as_deref().map(offsets).transpose()?,
         wants_settings: ctx.api_version >= 1,
     })
 }
@@ -233,7 +225,7 @@ fn to_topology(topology: &request::Topology) -> Topology {
     Topology::default().with_epoch(topology.epoch).with_subtopologies(subtopologies)
 }
 
-fn to_message(result: Response) -> StreamsGroupHeartbeatResponse {
+fn to_message(result: &Response) -> StreamsGroupHeartbeatResponse {
     let statuses = result.statuses.iter().map(|status| {
         response::Status::default().with_status_code(status.code as i8).with_status_detail(wire(&status.detail))
     });

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use jackdaw_protocol::misuse::{AnyMisuse, Misuse};
+use jackdaw_protocol::misuse::Misuse;
 
 use super::activity::Identity;
 use super::observation::{Observation, Threshold};
@@ -38,7 +38,7 @@ pub(crate) struct Finding {
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
-    kind: AnyMisuse,
+    kind: Misuse,
     principal: Arc<str>,
     client_id_stem: Box<str>,
     host: Option<IpAddr>,
@@ -47,13 +47,13 @@ struct Key {
 }
 
 impl Key {
-    fn new(kind: AnyMisuse, client: &Identity, subject: Option<&Arc<str>>) -> Key {
+    fn new(kind: Misuse, client: &Identity, subject: Option<&Arc<str>>) -> Key {
         Key {
             kind,
             principal: client.principal.clone(),
             client_id_stem: client.client_id.trim_end_matches(|character: char| character.is_ascii_digit()).into(),
             // A member that crashes in a loop may get another address each time.
-            host: (kind != Misuse::EndlessRebalances.into()).then_some(client.address.ip()),
+            host: (kind != Misuse::EndlessRebalances).then_some(client.address.ip()),
             subject: subject.cloned(),
         }
     }
@@ -139,7 +139,7 @@ impl Findings {
 
     /// Counts a connection that closed after one message.
     pub(crate) fn short_connection(&mut self, client: &Identity, now_ms: u64) -> Option<Observation> {
-        let kind = Misuse::ConnectionPerMessage.into();
+        let kind = Misuse::ConnectionPerMessage;
         let tally = count(&mut self.short_connections, Key::new(kind, client, None), SHORT_CONNECTIONS, now_ms)?;
         let elapsed_ms = now_ms.saturating_sub(tally.started_ms);
         (tally.count >= SHORT_CONNECTIONS.count)
@@ -158,7 +158,7 @@ impl Findings {
         if size < 2 {
             return None;
         }
-        let kind = Misuse::EndlessRebalances.into();
+        let kind = Misuse::EndlessRebalances;
         let tally = count(&mut self.joins, Key::new(kind, client, Some(&group)), JOINS, now_ms)?;
         tally.largest_group = tally.largest_group.max(size);
         let elapsed_ms = now_ms.saturating_sub(tally.started_ms);

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use jackdaw_protocol::misuse::AnyMisuse;
+use jackdaw_protocol::misuse::Misuse;
 
 /// One occurrence of a misuse.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Observation {
-    pub(crate) kind: AnyMisuse,
+    pub(crate) kind: Misuse,
     pub(crate) topic: Option<Arc<str>>,
     pub(crate) group: Option<Arc<str>>,
     /// A phrase with numbers. It contains no text that a client chose.
@@ -18,10 +18,10 @@ pub(crate) struct Observation {
 
 impl Observation {
     /// `count` events in `elapsed_ms`. The evidence reads "`count` `events` in 1.5 s".
-    pub(crate) fn new(kind: impl Into<AnyMisuse>, count: u64, events: &str, elapsed_ms: u64) -> Observation {
+    pub(crate) fn new(kind: Misuse, count: u64, events: &str, elapsed_ms: u64) -> Observation {
         let evidence = format!("{count} {events} in {:.1} s", elapsed_ms.max(100) as f64 / 1_000.0);
         let measures = vec![("count", count), ("window_ms", elapsed_ms)];
-        Observation { kind: kind.into(), topic: None, group: None, evidence, measures }
+        Observation { kind, topic: None, group: None, evidence, measures }
     }
 
     /// Continues the evidence with `phrase`, in which `{}` stands for the value.

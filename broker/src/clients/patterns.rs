@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use jackdaw_protocol::misuse::{AnyMisuse, Misuse};
+use jackdaw_protocol::misuse::Misuse;
 
 use super::observation::{Counted, Observation, Threshold, Window};
 
@@ -138,8 +138,11 @@ impl Pipelining {
         let (Counted::Reached(elapsed_ms), count) = (counted, SINGLE_PARTITIONS.count) else { return None };
         let is_limited = ended.at_limit * 100 >= count * AT_LIMIT_PERCENT;
         (is_limited && ended.switches * 2 > count && ended.bytes < SMALL_BATCH_BYTES * count).then(|| {
-            Observation::new(AnyMisuse::InFlightLimit, count, "Produce requests for one partition each", elapsed_ms)
-                .with(", of which {} were the fifth in flight", "at_limit", ended.at_limit)
+            Observation::new(Misuse::InFlightLimit, count, "Produce requests for one partition each", elapsed_ms).with(
+                ", of which {} were the fifth in flight",
+                "at_limit",
+                ended.at_limit,
+            )
         })
     }
 }

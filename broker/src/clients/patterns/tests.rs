@@ -13,7 +13,7 @@ fn produce(per_second: u64, bytes: u64, records: impl Fn(u64) -> u64) -> Vec<Obs
 #[test]
 fn a_fast_producer_that_never_batches_is_reported() {
     let found = produce(500, 100, |_| 1);
-    assert_eq!(found[0].kind, Misuse::TinyBatches.into());
+    assert_eq!(found[0].kind, Misuse::TinyBatches);
     assert_eq!(found[0].evidence, "2000 Produce requests with one small record each in 4.0 s");
     assert_eq!(found[0].measures, [("count", 2_000), ("window_ms", 3_998)]);
 }
@@ -90,7 +90,7 @@ fn commit(per_second: u64, step: i64, lag: u64) -> Vec<Observation> {
 #[test]
 fn a_commit_for_each_record_is_reported_with_a_backlog() {
     assert_eq!(commit(50, 1, 10_000)[1].evidence, "500 commits of one record each in 10.0 s");
-    assert_eq!(commit(500, 1, 100)[0].kind, Misuse::CommitPerRecord.into());
+    assert_eq!(commit(500, 1, 100)[0].kind, Misuse::CommitPerRecord);
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn fetch(partitions: u64, step: i64, fetch_bytes: u64) -> Vec<Observation> {
 fn a_consumer_whose_fetch_size_is_below_the_batches_is_reported() {
     let evidence = "100 fetches of one batch each in 1.0 s: the fetch size is 1000 bytes, and the last batch had 50000";
     assert_eq!(fetch(1, 1, 1_000)[0].evidence, evidence);
-    assert_eq!(fetch(1_000, 1, 1_000)[0].kind, Misuse::SmallFetchSize.into());
+    assert_eq!(fetch(1_000, 1, 1_000)[0].kind, Misuse::SmallFetchSize);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::human;
-use jackdaw_protocol::misuse::{AnyMisuse, Misuse};
+use jackdaw_protocol::misuse::Misuse;
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
@@ -51,7 +51,7 @@ fn advice(kind: &str) -> [&'static str; 3] {
             "Use a key with more distinct values. If the order of records does not matter, send no key, or set \
              partitioner.ignore.keys=true in the producer.",
         ],
-        None if kind == AnyMisuse::InFlightLimit.name() => [
+        Some(Misuse::InFlightLimit) => [
             "is limited by its five requests in flight",
             "With idempotence, librdkafka sends each partition in a request of its own, and only five at a time to a broker. \
              Partitions wait for their turn, so the latency grows with their number.",
@@ -91,7 +91,7 @@ fn finding(reports: &[&Misused]) -> Option<Finding> {
         human::time_text(it.last_seen_ms / 1000 * 1000)
     );
     // A client with default settings reaches that limit.
-    let severity = if it.kind == AnyMisuse::InFlightLimit.name() { Severity::Advice } else { Severity::Warning };
+    let severity = if it.kind == Misuse::InFlightLimit.name() { Severity::Advice } else { Severity::Warning };
     let finding = Finding::new(severity, &it.kind, format!("client {client} {behavior}"));
     Some(finding.with_evidence(evidence).with_consequence(consequence).with_fix(fix))
 }

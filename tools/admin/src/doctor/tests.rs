@@ -4,7 +4,7 @@ use jackdaw_client::{Partition, Topic, text};
 use jackdaw_protocol::delay_report::DegradedDirectory;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::DescribeNodeResponse;
-use jackdaw_protocol::misuse::AnyMisuse;
+use jackdaw_protocol::misuse::Misuse;
 use jackdaw_protocol::store_report::{LOSES_EVERYTHING, PartitionLoss, StoreReport, TopicReport};
 use jackdaw_protocol::task_report::TaskReport;
 
@@ -383,7 +383,7 @@ fn a_group_name_is_quoted_for_the_shell() {
 
 #[test]
 fn misuse_on_several_brokers_is_one_finding() {
-    for kind in AnyMisuse::all().map(AnyMisuse::name).chain(["of-a-later-release"]) {
+    for kind in Misuse::ALL.into_iter().map(Misuse::name).chain(["of-a-later-release"]) {
         let report = |broker| Misused { broker, kind: kind.to_owned(), ..Misused::default() };
         let Diagnosis { findings, advice, .. } = examine(&Facts { misuse: vec![report(1), report(2)], ..healthy() });
         // A client's defaults fail no check.

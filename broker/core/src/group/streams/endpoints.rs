@@ -39,6 +39,14 @@ impl EndpointList {
     }
 }
 
+impl PartialEq for EndpointList {
+    fn eq(&self, other: &EndpointList) -> bool {
+        self.entries().eq(other.entries())
+    }
+}
+
+impl Eq for EndpointList {}
+
 #[derive(Debug)]
 pub(super) enum Entry {
     Expanded(EndpointPartitions),

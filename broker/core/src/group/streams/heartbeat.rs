@@ -1,6 +1,5 @@
 //! StreamsGroupHeartbeat: a member joins, reports its tasks, gets new ones, or leaves.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::endpoints::EMPTY_EPOCH;
@@ -33,6 +32,8 @@ pub struct Heartbeat {
     pub member_id: MemberId,
     /// Its epoch; 0 joins, -1 leaves, and -2 leaves temporarily.
     pub member_epoch: i32,
+    /// The `group.instance.id` of a static member.
+    pub instance_id: Option<Arc<str>>,
     /// The epoch of the endpoints that it knows.
     pub endpoint_epoch: i32,
     /// Its `client.id`.
@@ -47,6 +48,10 @@ pub struct Heartbeat {
     pub topology: Option<Topology>,
     /// The tasks that it runs.
     pub owned: Option<Tasks>,
+    /// The offsets of its local state.
+    pub task_offsets: Option<TaskOffsets>,
+    /// The end offsets of its changelogs.
+    pub task_end_offsets: Option<TaskOffsets>,
     /// The application instance of which it is a thread.
     pub process_id: Option<Arc<str>>,
     /// Its `application.server`. In a join, `None` means that it has none.
@@ -55,6 +60,8 @@ pub struct Heartbeat {
     pub client_tags: Option<Vec<KeyValue>>,
     /// Whether it requests that all members shut down.
     pub shutdown: bool,
+    /// Whether the response can carry [`MemberSettings`].
+    pub wants_settings: bool,
 }
 
 /// The result of a successful heartbeat.
@@ -71,33 +78,11 @@ pub struct Response {
     /// The epoch of the group's endpoints.
     pub endpoint_epoch: i32,
     /// The endpoints, unless the member knows them.
-    pub endpoints: Option<Arc<[EndpointPartitions]>>,
-    /// The topics that the caller should create with the member's permissions.
-    pub missing_topics: Arc<[InternalTopic]>,
-}
-
-/// The parts of a request that the released [`Heartbeat`] has no fields for.
-#[derive(Clone, Debug, Default)]
-pub struct Extras {
-    /// The `group.instance.id` of a static member.
-    pub instance_id: Option<Arc<str>>,
-    /// The offsets of its local state, if they have changed.
-    pub task_offsets: Option<TaskOffsets>,
-    /// The end offsets of its changelogs, if they have changed.
-    pub task_end_offsets: Option<TaskOffsets>,
-    /// Whether the response can carry [`MemberSettings`].
-    pub wants_settings: bool,
-}
-
-/// A [`Response`] with the parts that it has no fields for.
-#[derive(Debug, Default)]
-pub struct FullResponse {
-    /// The response, without endpoints.
-    pub response: Response,
-    /// The endpoints, unless the member knows them.
     pub endpoints: Option<EndpointList>,
     /// The settings, if the member wants them and stays in the group.
     pub settings: Option<MemberSettings>,
+    /// The topics that the caller should create with the member's permissions.
+    pub missing_topics: Arc<[InternalTopic]>,
 }
 
 fn invalid(message: impl Into<String>) -> GroupError {
@@ -111,12 +96,7 @@ impl Heartbeat {
 
     /// Checks what does not depend on the group.
     pub fn validate(&self, group: &str) -> Result<(), GroupError> {
-        self.validate_with(group, &Extras::default())
-    }
-
-    /// Like [`Heartbeat::validate`], for the whole request.
-    pub fn validate_with(&self, group: &str, extras: &Extras) -> Result<(), GroupError> {
-        let instance_id = extras.instance_id.as_deref();
+        let instance_id = self.instance_id.as_deref();
         modern::check_member_id(&self.member_id)?;
         modern::check_names([group].into_iter().chain(instance_id))?;
         self.check_sizes()?;
@@ -160,9 +140,9 @@ impl Heartbeat {
     }
 
     /// Whether [`Heartbeat::profile`] would differ from `old`.
-    fn changes(&self, extras: &Extras, old: &Profile) -> bool {
+    fn changes(&self, old: &Profile) -> bool {
         (&self.client_id, &self.client_host) != (&old.client_id, &old.client_host)
-            || extras.instance_id.is_some() && extras.instance_id != old.instance_id
+            || self.instance_id.is_some() && self.instance_id != old.instance_id
             || self.rack_id.is_some() && self.rack_id != old.rack_id
             || self.rebalance_timeout_ms.is_some_and(|timeout| timeout != old.rebalance_timeout_ms)
             || self.topology.as_ref().is_some_and(|topology| topology.epoch != old.topology_epoch)
@@ -171,9 +151,9 @@ impl Heartbeat {
             || self.client_tags.as_ref().is_some_and(|tags| *tags != old.client_tags)
     }
 
-    fn profile(&self, extras: &Extras, old: &Profile) -> Profile {
+    fn profile(&self, old: &Profile) -> Profile {
         Profile {
-            instance_id: extras.instance_id.as_ref().or(old.instance_id.as_ref()).cloned(),
+            instance_id: self.instance_id.as_ref().or(old.instance_id.as_ref()).cloned(),
             rack_id: self.rack_id.as_ref().or(old.rack_id.as_ref()).cloned(),
             client_id: self.client_id.clone(),
             client_host: self.client_host.clone(),
@@ -192,34 +172,20 @@ impl Shard {
     pub fn streams_heartbeat(
         &mut self,
         group: &str,
-        request: Heartbeat,
+        mut request: Heartbeat,
         step: &mut Step,
     ) -> Result<Response, GroupError> {
-        let full = self.full_streams_heartbeat(group, request, Extras::default(), step)?;
-        let endpoints = full.endpoints.map(|list| list.entries().map(Cow::into_owned).collect());
-        Ok(Response { endpoints, ..full.response })
-    }
-
-    /// Like [`Shard::streams_heartbeat`], for the whole request. It does not copy the endpoints.
-    pub fn full_streams_heartbeat(
-        &mut self,
-        group: &str,
-        mut request: Heartbeat,
-        extras: Extras,
-        step: &mut Step,
-    ) -> Result<FullResponse, GroupError> {
         self.update(group, request.is_join(), step, |group: &mut StreamsGroup, cx| {
             if matches!(request.member_epoch, LEAVE_EPOCH | STATIC_LEAVE_EPOCH) {
-                return Ok(FullResponse { response: group.leave(&request, &extras, cx)?, ..FullResponse::default() });
+                return group.leave(&request, cx);
             }
-            let wants_settings = extras.wants_settings;
-            let response = group.heartbeat(&mut request, extras, cx)?;
+            let response = group.heartbeat(&mut request, cx)?;
             let epoch = response.endpoint_epoch;
             let knows_endpoints = request.endpoint_epoch == epoch && (epoch == EMPTY_EPOCH || !request.is_join());
             let endpoints = (!knows_endpoints).then(|| group.endpoint_list());
-            let member = if wants_settings { group.members.get(&request.member_id) } else { None };
+            let member = if request.wants_settings { group.members.get(&request.member_id) } else { None };
             let settings = member.map(|member| MemberSettings::new(&member.profile.client_tags, cx));
-            Ok(FullResponse { response, endpoints, settings })
+            Ok(Response { endpoints, settings, ..response })
         })
     }
 }
@@ -230,8 +196,8 @@ impl StreamsGroup {
         self.endpoints.list(&self.layout, |id| members.get(id).map(|member| &member.current.assigned))
     }
 
-    fn leave(&mut self, request: &Heartbeat, extras: &Extras, cx: &mut Context) -> Result<Response, GroupError> {
-        self.identify(&request.member_id, extras.instance_id.as_deref())?;
+    fn leave(&mut self, request: &Heartbeat, cx: &mut Context) -> Result<Response, GroupError> {
+        self.identify(&request.member_id, request.instance_id.as_deref())?;
         self.note_shutdown(request);
         if request.member_epoch == STATIC_LEAVE_EPOCH {
             self.leave_temporarily(&request.member_id, cx)?;
@@ -241,12 +207,12 @@ impl StreamsGroup {
         Ok(Response { member_epoch: request.member_epoch, ..Response::default() })
     }
 
-    fn heartbeat(&mut self, request: &mut Heartbeat, extras: Extras, cx: &mut Context) -> Result<Response, GroupError> {
+    fn heartbeat(&mut self, request: &mut Heartbeat, cx: &mut Context) -> Result<Response, GroupError> {
         self.refresh(cx);
         if request.is_join() {
-            self.prepare_join(request, &extras, cx)?;
+            self.prepare_join(request, cx)?;
         } else {
-            self.admit(request, &extras, cx)?;
+            self.admit(request, cx)?;
         }
         let known = self.members.entry(&request.member_id);
         let id = known.map_or(&request.member_id, |(id, _)| id).clone();
@@ -256,10 +222,8 @@ impl StreamsGroup {
             cx.extend_session(&id);
         }
         let changed_profile = match known {
-            Some((_, member)) => {
-                request.changes(&extras, &member.profile).then(|| request.profile(&extras, &member.profile))
-            }
-            None => Some(request.profile(&extras, &Profile::default())),
+            Some((_, member)) => request.changes(&member.profile).then(|| request.profile(&member.profile)),
+            None => Some(request.profile(&Profile::default())),
         };
         if let Some(topology) = request.topology.take().filter(|_| self.topology.is_none()) {
             self.adopt(topology, cx)?;
@@ -273,7 +237,7 @@ impl StreamsGroup {
             cx.extend_session(&id);
         }
         self.note_shutdown(request);
-        self.note_progress(&id, extras.task_offsets, extras.task_end_offsets, cx);
+        self.note_progress(&id, request.task_offsets.take(), request.task_end_offsets.take(), cx);
         let delay_ms = config(cx).initial_rebalance_delay_ms;
         if was_empty && delay_ms > 0 {
             self.delayed_until_ms = Some(cx.now_ms() + i64::from(delay_ms));
@@ -285,9 +249,9 @@ impl StreamsGroup {
     }
 
     /// Checks a join against the group, and then lets a static member replace its predecessor.
-    fn prepare_join(&mut self, request: &Heartbeat, extras: &Extras, cx: &mut Context) -> Result<(), GroupError> {
+    fn prepare_join(&mut self, request: &Heartbeat, cx: &mut Context) -> Result<(), GroupError> {
         let id = &request.member_id;
-        let predecessor = self.predecessor(id, extras.instance_id.as_deref())?;
+        let predecessor = self.predecessor(id, request.instance_id.as_deref())?;
         if predecessor.is_none() && self.members.get(id).is_none() {
             cx.check_capacity(self.members.len())?;
         }
@@ -304,8 +268,8 @@ impl StreamsGroup {
     }
 
     /// Checks the heartbeat of a member that has an epoch, before anything changes.
-    fn admit(&self, request: &Heartbeat, extras: &Extras, cx: &Context) -> Result<(), GroupError> {
-        let current = &self.identify(&request.member_id, extras.instance_id.as_deref())?.current;
+    fn admit(&self, request: &Heartbeat, cx: &Context) -> Result<(), GroupError> {
+        let current = &self.identify(&request.member_id, request.instance_id.as_deref())?.current;
         let owned = request.owned.as_ref();
         current
             .epoch
@@ -353,6 +317,7 @@ impl StreamsGroup {
             assignment: needs_assignment.then(|| current.assigned.clone()),
             endpoint_epoch: self.endpoints.epoch(),
             endpoints: None,
+            settings: None,
             missing_topics: self.layout.missing.clone(),
         })
     }

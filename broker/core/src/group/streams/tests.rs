@@ -11,7 +11,7 @@ mod topics;
 use std::sync::Arc;
 
 use super::describe::Description;
-use super::heartbeat::{Extras, FullResponse, Heartbeat, Response};
+use super::heartbeat::{Heartbeat, Response};
 use super::layout::StatusCode;
 use super::tasks::{Tasks, of_subtopology};
 use super::topology::{InternalTopic, Subtopology, Topology};
@@ -94,15 +94,9 @@ fn send(world: &mut World, request: Heartbeat) -> Response {
     try_send(world, request).unwrap()
 }
 
-fn send_full(world: &mut World, request: Heartbeat, extras: Extras) -> Result<FullResponse, GroupError> {
-    request.validate_with(GROUP, &extras)?;
-    world.step(|shard, step| shard.full_streams_heartbeat(GROUP, request, extras, step))
-}
-
 /// Sends the heartbeat of a static member.
 fn send_as(world: &mut World, instance_id: &str, request: Heartbeat) -> Result<Response, GroupError> {
-    let extras = Extras { instance_id: Some(instance_id.into()), ..Extras::default() };
-    send_full(world, request, extras).map(|full| full.response)
+    try_send(world, Heartbeat { instance_id: Some(instance_id.into()), ..request })
 }
 
 fn describe(world: &World) -> Description {

@@ -9,7 +9,7 @@ fn at(host: &str, request: Heartbeat) -> Heartbeat {
 }
 
 fn endpoints(world: &mut World, request: Heartbeat) -> EndpointList {
-    send_full(world, request, Extras::default()).unwrap().endpoints.unwrap()
+    send(world, request).endpoints.unwrap()
 }
 
 fn pairs(keys: impl IntoIterator<Item = usize>) -> Vec<KeyValue> {

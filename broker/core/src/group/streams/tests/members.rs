@@ -124,7 +124,8 @@ fn endpoints_are_sent_when_they_change_and_after_a_failover() {
     let endpoint = Endpoint::default().with_host("a.test".into()).with_port(80);
     let joined = send(&mut world, Heartbeat { endpoint: Some(endpoint.clone()), ..join("a") });
     let all = joined.endpoints.unwrap();
-    assert_eq!((&all[0].endpoint, &all[0].active), (&endpoint, &vec![("in".into(), vec![0, 1])]));
+    let first = all.entries().next().unwrap().into_owned();
+    assert_eq!((&first.endpoint, &first.active), (&endpoint, &vec![("in".into(), vec![0, 1])]));
     let knowing = |endpoint_epoch| Heartbeat { endpoint_epoch, ..beat("a", 2) };
     assert_eq!(send(&mut world, knowing(joined.endpoint_epoch)).endpoints, None);
     world.advance(1000);
@@ -134,7 +135,7 @@ fn endpoints_are_sent_when_they_change_and_after_a_failover() {
     let other = send(&mut world, join("b"));
     send(&mut world, beat("a", -1));
     let after = send(&mut world, Heartbeat { endpoint_epoch: other.endpoint_epoch, ..beat("b", 3) });
-    assert_eq!(after.endpoints.unwrap().len(), 0);
+    assert_eq!(after.endpoints.unwrap().entries().count(), 0);
 }
 
 /// KAFKA-20782.
@@ -148,6 +149,7 @@ fn the_threads_of_an_instance_share_one_endpoint_entry() {
     let group = settle(&mut world);
     assert!(group.members.iter().all(|member| member.assigned.active.len() == 1));
     let all = send(&mut world, beat("a1", group.group_epoch)).endpoints.unwrap();
+    let all: Vec<_> = all.entries().collect();
     assert_eq!((all.len(), &all[0].active), (1, &vec![("in".into(), vec![0, 1])]));
 }
 

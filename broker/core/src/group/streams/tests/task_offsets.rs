@@ -6,7 +6,7 @@ use crate::group::streams::topology::KeyValue;
 
 fn report(world: &mut World, request: Heartbeat, offsets: &[(i32, i64)]) {
     let offsets = TaskOffsets::new(offsets.iter().map(|&(partition, offset)| ("0", partition, offset))).unwrap();
-    send_full(world, request, Extras { task_offsets: Some(offsets), ..Extras::default() }).unwrap();
+    send(world, Heartbeat { task_offsets: Some(offsets), ..request });
 }
 
 #[test]
@@ -47,8 +47,9 @@ fn a_member_gets_the_settings_of_its_group_or_else_of_the_broker() {
     ]);
     let settings = |world: &mut World| {
         let request = Heartbeat { client_tags: Some(vec![KeyValue::default().with_key("zone".into())]), ..join("a") };
-        let full = send_full(world, request, Extras { wants_settings: true, ..Extras::default() }).unwrap();
-        let MemberSettings { task_offset_interval_ms, acceptable_recovery_lag, missing_tags } = full.settings.unwrap();
+        let response = send(world, Heartbeat { wants_settings: true, ..request });
+        let MemberSettings { task_offset_interval_ms, acceptable_recovery_lag, missing_tags } =
+            response.settings.unwrap();
         (task_offset_interval_ms, acceptable_recovery_lag, missing_tags)
     };
     assert_eq!(settings(&mut world), (200, 7, vec!["rack".to_owned()]));
