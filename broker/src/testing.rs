@@ -44,6 +44,9 @@ pub(crate) async fn start(config: Config) -> Running {
     }
 }
 
+/// The principal of the requests that tests pass directly to a coordinator.
+pub(crate) const PRINCIPAL: &str = "ANONYMOUS";
+
 /// A broker on a directory of its own.
 pub(crate) struct TestBroker {
     running: Running,

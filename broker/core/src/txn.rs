@@ -98,12 +98,6 @@ impl Default for TxnConfig {
     }
 }
 
-/// What clients can make the coordinator remember, and how much of it.
-pub mod limits {
-    /// Bytes of a transactional id: its length is 16 bits.
-    pub const MAX_NAME: usize = i16::MAX as usize;
-}
-
 /// What one step of the machine may use: the time, the settings, and where it writes down what should happen.
 pub struct Step<'a> {
     /// Wall clock, milliseconds since the epoch; goes into records, never used to measure a wait but across a restart.

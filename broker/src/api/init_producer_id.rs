@@ -73,7 +73,7 @@ async fn transactional(
     };
     let principal = connection.share_holder(&broker);
     let requester = principal.as_deref().map(|principal| Requester { principal, may_write: &may_write });
-    match broker.transactions.init_as(requester, &id, init, producer_ids::next(&broker)).await {
+    match broker.transactions.init(requester, &id, init, producer_ids::next(&broker)).await {
         Ok((producer_id, epoch)) => given(producer_id, epoch),
         // The id is new, so no record depends on a retry.
         Err(TxnError::OverBudget(_)) => refused(ResponseError::PolicyViolation),

@@ -45,7 +45,7 @@ impl Handler for JoinGroupRequest {
             requires_known_id: version >= KNOWN_MEMBER_ID_SINCE,
             can_skip_assignment: version >= SKIP_ASSIGNMENT_SINCE,
         };
-        let outcome = ctx.broker.groups.join_as(&ctx.connection.principal().name, &owned(&self.group_id), join);
+        let outcome = ctx.broker.groups.join(&ctx.connection.principal().name, &owned(&self.group_id), join);
         if self.member_id.is_empty() && self.group_instance_id.is_none() {
             misuse::joined(ctx.broker, &self.group_id);
         }

@@ -52,7 +52,7 @@ impl Handler for OffsetCommitRequest {
             offsets,
         };
         let api = if version >= MEMBER_EPOCH_SINCE { CommitApi::MemberEpochs } else { CommitApi::Generations };
-        reply(ctx.broker.groups.commit_by(&ctx.connection.principal().name, api, commit), move |answer| {
+        reply(ctx.broker.groups.commit(&ctx.connection.principal().name, api, commit), move |answer| {
             let verdicts = answer.unwrap_or_else(|error| vec![Err(error); places.len()]);
             with_verdicts(response, &places, &verdicts, version)
         })

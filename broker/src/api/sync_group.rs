@@ -36,7 +36,7 @@ impl Handler for SyncGroupRequest {
             protocol: owned_or_none(self.protocol_name.as_ref()),
             assignments: assignments.map(|one| (owned(&one.member_id), owned_bytes(&one.assignment))).collect(),
         };
-        let outcome = ctx.broker.groups.sync_as(&ctx.connection.principal().name, &owned(&self.group_id), sync);
+        let outcome = ctx.broker.groups.sync(&ctx.connection.principal().name, &owned(&self.group_id), sync);
         reply(outcome, move |answer| match answer {
             Ok(synced) => {
                 let mut response = SyncGroupResponse::default().with_assignment(synced.assignment);

@@ -93,7 +93,7 @@ async fn commit_in_transaction(
             None => return Err(TransactionalError::Transaction(ResponseError::CoordinatorNotAvailable)),
         },
     };
-    broker.groups.commit_in_transaction_as(principal, commit, producer, ticket).await
+    broker.groups.commit_in_transaction(principal, commit, producer, ticket).await
 }
 
 /// The error that a producer gets: a refusal that passes by itself has a code after which it tries again.

@@ -65,7 +65,7 @@ impl Groups {
             return Outcome::Now(Err(error.into()));
         }
         self.step(group, |shard, step| {
-            shard.on_behalf_of(MIRRORS, |shard| shard.copy_released_offsets(group, offsets, history, released, step))
+            shard.on_behalf_of(MIRRORS, |shard| shard.copy_offsets(group, offsets, history, released, step))
         })
     }
 

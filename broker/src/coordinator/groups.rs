@@ -72,13 +72,8 @@ impl Groups {
         Token(self.next_token.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// JoinGroup.
-    pub fn join(&self, group: &GroupId, join: Join) -> Outcome<Result<Joined, JoinRefused>> {
-        self.join_as(NO_PRINCIPAL, group, join)
-    }
-
-    /// [`Groups::join`] within the share of `principal`.
-    pub(crate) fn join_as(&self, principal: &str, group: &GroupId, join: Join) -> Outcome<Result<Joined, JoinRefused>> {
+    /// JoinGroup, within the share of `principal`.
+    pub(crate) fn join(&self, principal: &str, group: &GroupId, join: Join) -> Outcome<Result<Joined, JoinRefused>> {
         let token = join.token;
         self.parkable(
             group,
@@ -92,13 +87,8 @@ impl Groups {
         )
     }
 
-    /// SyncGroup.
-    pub fn sync(&self, group: &GroupId, sync: SyncRequest) -> Outcome<Result<Synced, GroupError>> {
-        self.sync_as(NO_PRINCIPAL, group, sync)
-    }
-
-    /// [`Groups::sync`] within the share of `principal`.
-    pub(crate) fn sync_as(
+    /// SyncGroup, within the share of `principal`.
+    pub(crate) fn sync(
         &self,
         principal: &str,
         group: &GroupId,
@@ -146,13 +136,8 @@ impl Groups {
         self.step(group, |shard, step| Ok(shard.leave(group, leaving, step)))
     }
 
-    /// OffsetCommit.
-    pub fn commit(&self, commit: Commit) -> Outcome<Result<Verdicts, GroupError>> {
-        self.commit_by(NO_PRINCIPAL, CommitApi::MemberEpochs, commit)
-    }
-
-    /// [`Groups::commit`] for a given version of OffsetCommit, within the share of `principal`.
-    pub(crate) fn commit_by(
+    /// OffsetCommit, within the share of `principal`.
+    pub(crate) fn commit(
         &self,
         principal: &str,
         api: CommitApi,
@@ -163,7 +148,7 @@ impl Groups {
             return Outcome::Now(Err(error.into()));
         }
         self.step(&group, |shard, step| {
-            self.tell_if_full(&group, shard.on_behalf_of(principal, |shard| shard.commit_by(api, commit, step)))
+            self.tell_if_full(&group, shard.on_behalf_of(principal, |shard| shard.commit(api, commit, step)))
         })
     }
 
@@ -305,11 +290,6 @@ impl Groups {
             self.run_jobs(JobKind::Regex),
             self.log_holders()
         );
-    }
-
-    /// Removes expired offsets and groups that have nothing left.
-    pub async fn expire_offsets(&self) {
-        self.shards.expire().await;
     }
 
     /// A verb that only reads, and is told below which offset records count. That is all of them, and the answer waits

@@ -321,7 +321,7 @@ impl<M: Machine> Shards<M> {
             Ok(batches) => batches,
             Err(error) => return Err(cell.fail(inner, &error)),
         };
-        match cell.append(&batches, now_ms) {
+        match cell.append(&batches, TxnCheck::None, now_ms) {
             Ok(end) => inner.machine.written(effects, end, cell.partition.acknowledged_offset()),
             Err(error) => return Err(cell.fail(inner, &error)),
         }
@@ -439,12 +439,8 @@ impl<M: Machine> Cell<M> {
         )))
     }
 
-    fn append(&self, batches: &[Batch], now_ms: i64) -> Result<i64, AppendError> {
-        self.append_checked(batches, TxnCheck::None, now_ms)
-    }
-
     /// Appends batches, which end at the offset that is returned.
-    pub(crate) fn append_checked(&self, batches: &[Batch], check: TxnCheck, now_ms: i64) -> Result<i64, AppendError> {
+    pub(crate) fn append(&self, batches: &[Batch], check: TxnCheck, now_ms: i64) -> Result<i64, AppendError> {
         let mut results = Vec::with_capacity(batches.len());
         let epoch =
             self.partition.append(Records::new(batches, Origin::Coordinator, check), None, now_ms, &mut results);

@@ -8,7 +8,7 @@ use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::config::testing::config;
 use jackdaw_broker_core::config::topic::validate_all;
 use jackdaw_broker_core::group::classic::Committer;
-use jackdaw_broker_core::group::shard::{Commit, CommitOffset, Shard};
+use jackdaw_broker_core::group::shard::{Commit, CommitApi, CommitOffset, Shard};
 use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use jackdaw_broker_core::txn::{InitProducer, TxnError};
 use jackdaw_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use super::coordinators_topic;
 use super::machine::Machine;
-use crate::testing::{TestBroker, until};
+use crate::testing::{PRINCIPAL, TestBroker, until};
 
 #[test]
 fn the_topics_of_coordinators_have_segments_of_the_size_that_is_set_as_far_as_a_topic_may() {
@@ -81,13 +81,16 @@ async fn a_commit_that_is_larger_than_a_segment_is_taken_though_messages_may_be_
     let mut commit = Commit { retention_ms: None, ..brief_commit() };
     let offset = CommitOffset { metadata: "m".repeat(4096).into(), ..commit.offsets.remove(0) };
     commit.offsets = (0..400).map(|partition| CommitOffset { partition, ..offset.clone() }).collect();
-    assert_eq!(test.broker().groups.commit(commit).wait().await, Ok(vec![Ok(()); 400]));
+    assert_eq!(
+        test.broker().groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit).wait().await,
+        Ok(vec![Ok(()); 400])
+    );
 }
 
 /// InitProducerId of an id that is new.
 async fn begin(test: &TestBroker, timeout_ms: i32) -> Result<(i64, i16), TxnError> {
     let init = InitProducer { timeout_ms, ..InitProducer::default() };
-    test.broker().transactions.init(&"t".into(), init, async { Ok::<_, String>(7) }).await
+    test.broker().transactions.init(None, &"t".into(), init, async { Ok::<_, String>(7) }).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,7 +104,7 @@ async fn offsets_and_transactional_ids_that_have_expired_are_forgotten_at_the_ne
     test.create(CONSUMER_OFFSETS, 1, &[]);
     test.create(TRANSACTION_STATE, 1, &[]);
     let (groups, transactions) = (&test.broker().groups, &test.broker().transactions);
-    assert_eq!(groups.commit(brief_commit()).wait().await.unwrap(), [Ok(())]);
+    assert_eq!(groups.commit(PRINCIPAL, CommitApi::MemberEpochs, brief_commit()).wait().await.unwrap(), [Ok(())]);
     until("the group to be forgotten", || groups.list().unwrap().is_empty()).await;
     assert_eq!(begin(&test, 1000).await, Ok((7, 0)));
     until("the transactional id to be forgotten", || transactions.list().unwrap().is_empty()).await;

@@ -133,20 +133,12 @@ impl Transactions {
         self.shards.run(move || transactions.load()).await;
     }
 
-    /// InitProducerId: the producer id and epoch from now on. An open transaction of the id is aborted first, and the
-    /// producer asks again. `new_id` is awaited only if a producer id is needed that nobody had.
-    pub async fn init(
-        &self,
-        id: &TransactionalId,
-        init: InitProducer,
-        new_id: impl Future<Output = Result<i64, impl Display>>,
-    ) -> Result<(i64, i16), TxnError> {
-        self.init_as(None, id, init, new_id).await
-    }
-
-    /// [`Transactions::init`] within the share of `requester`. It returns [`TxnError::OverBudget`] if that principal holds too
-    /// much and has no id to evict, and [`TxnError::TooManyIds`] if a retry may succeed.
-    pub(crate) async fn init_as(
+    /// Handles InitProducerId, and returns the producer's new producer id and epoch. If the id has an open transaction, that is
+    /// aborted, and the producer must retry. `new_id` is awaited only if a new producer id is needed.
+    ///
+    /// Returns [`TxnError::OverBudget`] if `requester` exceeds its share of the memory and has no id to evict, and
+    /// [`TxnError::TooManyIds`] if a retry may succeed.
+    pub(crate) async fn init(
         &self,
         requester: Option<Requester<'_>>,
         id: &TransactionalId,
@@ -154,7 +146,7 @@ impl Transactions {
         new_id: impl Future<Output = Result<i64, impl Display>>,
     ) -> Result<(i64, i16), TxnError> {
         let verb = |shard: &mut Shard, fresh_id, step: &mut Step<'_>| {
-            shard.init_as(requester, id, InitProducer { fresh_id, ..init }, step)
+            shard.init(requester, id, InitProducer { fresh_id, ..init }, step)
         };
         match self.with_fresh_id(id, new_id, verb).await {
             Err(TxnError::TooManyIds) => Err(self.evict_in_all_partitions(requester, id)),

@@ -67,7 +67,7 @@ impl ShareStates {
             return Outcome::Now(Err(error.into()));
         }
         self.shards.step(&name, |shard, step| {
-            let result = shard.execute_with_history(key, command, history, step);
+            let result = shard.execute(key, command, history, step);
             if let Err(StateError::OverBudget(error)) = &result {
                 self.shards.outside.full.log_over_budget(&key.group, error);
             }

@@ -161,7 +161,7 @@ impl World {
     /// Refused until the transaction of the producer before has ended.
     fn take_id(&mut self) {
         let init = InitProducer { timeout_ms: 60_000, current: None, fresh_id: Some(7) };
-        if self.step(|shard, step| shard.init(&TransactionalId::from(ID), init, step)).is_ok() {
+        if self.step(|shard, step| shard.init(None, &TransactionalId::from(ID), init, step)).is_ok() {
             let now = self.shard.describe(ID).unwrap();
             self.producer.identity = Some((now.producer_id, now.producer_epoch));
         }

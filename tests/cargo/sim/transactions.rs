@@ -296,7 +296,7 @@ impl World {
         let Some(identity) = producer.identity else {
             let fresh_id = Some(self.number() as i64);
             let init = InitProducer { timeout_ms: 60_000, current: None, fresh_id };
-            let began = self.step(|shard, step| shard.init(&id, init, step));
+            let began = self.step(|shard, step| shard.init(None, &id, init, step));
             return self.answer(at, Answer::Began(began));
         };
         if producer.has_written && producer.ending.is_none() && self.random.random_bool(0.3) {

@@ -276,7 +276,7 @@ fn write_share_state(shard: &mut share_state::Shard) -> Vec<share_state::records
         write(5, DeliveryState::Available),
         write(9, DeliveryState::Acknowledged),
     ] {
-        _ = shard.execute(&key, command, step);
+        _ = shard.execute(&key, command, None, step);
     }
     records
 }

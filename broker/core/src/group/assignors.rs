@@ -60,13 +60,9 @@ impl Assignor {
         }
     }
 
-    /// The new target assignment of each of `members`, given the number of partitions of each topic.
-    pub fn assign(self, members: &[Member<'_>], partition_counts: &BTreeMap<Uuid, i32>) -> Vec<Assignment> {
-        self.assign_in_racks(members, partition_counts, None)
-    }
-
-    /// Like [`Assignor::assign`], and prefers the partitions that a member can read in its rack.
-    pub(crate) fn assign_in_racks(
+    /// The new target assignment of each of `members`, given the number of partitions of each topic. With `racks`, it prefers the
+    /// partitions that a member can read in its rack.
+    pub(crate) fn assign(
         self,
         members: &[Member<'_>],
         partition_counts: &BTreeMap<Uuid, i32>,

@@ -78,13 +78,7 @@ impl PartialEq for Job {
 
 impl Eq for Job {}
 
-impl Effects {
-    /// Takes out the reply to `token`, if this step already made it.
-    pub fn take_reply(&mut self, token: Token) -> Option<Answer> {
-        let at = self.replies.iter().position(|(of, _)| *of == token)?;
-        Some(self.replies.remove(at).1)
-    }
-}
+impl Effects {}
 
 /// Sets a timer (replacing one of the same key), or cancels it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -215,13 +215,9 @@ pub struct PendingOffset {
 }
 
 impl OpenTransactions {
-    /// A transaction wrote an offset, which replaces what it wrote there before.
-    pub fn put(&mut self, producer_id: i64, offset: PendingOffset) {
-        self.put_reserving(producer_id, offset, 0);
-    }
-
-    /// Like [`OpenTransactions::put`], and reserves `stored` bytes for the commit, which cannot be rejected.
-    pub(super) fn put_reserving(&mut self, producer_id: i64, offset: PendingOffset, stored: usize) {
+    /// Stores a transaction's offset in place of its earlier one for that partition, and reserves `stored` bytes for the commit,
+    /// which cannot be rejected.
+    pub(super) fn put(&mut self, producer_id: i64, offset: PendingOffset, stored: usize) {
         let PendingOffset { group, topic, partition, value, sequence } = offset;
         let usage = Usage { stored, active: footprint::pending_offset(&group, &topic, &value.metadata) };
         let of_group = self.of_groups.entry(group.clone()).or_default();

@@ -239,12 +239,7 @@ impl Shard {
     }
 
     /// OffsetCommit: a verdict for each offset. `GroupIdNotFound` if a generation is claimed of a group that is unknown.
-    pub fn commit(&mut self, commit: Commit, step: &mut Step) -> Result<Vec<Result<(), GroupError>>, GroupError> {
-        self.commit_by(CommitApi::MemberEpochs, commit, step)
-    }
-
-    /// [`Shard::commit`] for a given version of OffsetCommit.
-    pub fn commit_by(
+    pub fn commit(
         &mut self,
         api: CommitApi,
         commit: Commit,
@@ -551,7 +546,7 @@ impl Shard {
             Record::Offset { group, topic, partition, value: Some(value) } => {
                 self.sequence += 1;
                 let offset = PendingOffset { group: group.clone(), topic, partition, value, sequence: self.sequence };
-                self.transactions.put_reserving(producer_id, offset, reserved);
+                self.transactions.put(producer_id, offset, reserved);
                 self.charge_pending(&group);
             }
             other => self.apply(other),

@@ -157,11 +157,6 @@ impl Shard {
         self.end_offset
     }
 
-    /// Runs `command`. A rejected command changes nothing.
-    pub fn execute(&mut self, key: &ShareKey, command: Command, step: &mut Step<'_>) -> Result<State, StateError> {
-        self.execute_with_history(key, command, None, step)
-    }
-
     /// The history of the log that the state of `key` refers to.
     pub fn history(&self, key: &ShareKey) -> Option<&EpochHistory> {
         self.entries.get(key)?.current.history.as_ref()
@@ -184,8 +179,8 @@ impl Shard {
         self.entries.iter().filter_map(record).collect()
     }
 
-    /// Like [`Shard::execute`], and an initialization or a read also stores `history`.
-    pub fn execute_with_history(
+    /// Runs `command`. An initialization or a read also stores `history`. A rejected command changes nothing.
+    pub fn execute(
         &mut self,
         key: &ShareKey,
         command: Command,

@@ -90,19 +90,9 @@ impl<S> Default for Sessions<S> {
 }
 
 impl<S: Clone> Sessions<S> {
-    /// Opens a session. One that exists keeps its state, and so its locks.
+    /// Opens a session within the share of `principal`, whose first session may take the last slot. A session that exists keeps its
+    /// state, and so its locks.
     pub fn open(
-        &mut self,
-        key: &SessionKey,
-        connection: u64,
-        max_sessions: usize,
-        create: impl FnOnce(Owner) -> S,
-    ) -> Result<S, SessionError> {
-        self.open_as(None, key, connection, max_sessions, create)
-    }
-
-    /// [`Sessions::open`] within the share of `principal`. Its first session may take the last slot.
-    pub fn open_as(
         &mut self,
         principal: Option<&str>,
         key: &SessionKey,

@@ -8,11 +8,14 @@ use std::sync::Arc;
 
 use super::records::{Record, State};
 use super::transaction::{EndTxn, InitProducer, Transaction};
-use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, TxnVersion, limits};
+use super::{Ending, Partitions, Step, TimerChange, TransactionalId, TxnError, TxnVersion};
 use crate::TopicPartition;
 use crate::budget::{Account, Owner, Usage};
 use eviction::Queue;
 pub use eviction::Requester;
+
+/// The maximum length of a transactional id in bytes, because its stored length has 16 bits.
+const MAX_ID_BYTES: usize = i16::MAX as usize;
 
 /// The transactional ids of one partition, in memory.
 ///
@@ -85,13 +88,9 @@ impl Shard {
         Shard { sequence: end_offset, removed_written_to: end_offset, ..Shard::default() }
     }
 
-    /// InitProducerId: the producer id and epoch that the producer has from now on.
-    pub fn init(&mut self, id: &TransactionalId, init: InitProducer, step: &mut Step) -> Result<(i64, i16), TxnError> {
-        self.init_as(None, id, init, step)
-    }
-
-    /// [`Shard::init`] within the share of `requester`, which then owns the id.
-    pub fn init_as(
+    /// Handles InitProducerId, and returns the producer's new producer id and epoch. The id is charged to the memory share of
+    /// `requester`, which becomes its owner.
+    pub fn init(
         &mut self,
         requester: Option<Requester<'_>>,
         id: &TransactionalId,
@@ -379,9 +378,8 @@ fn check_id(id: &str) -> Result<(), TxnError> {
     if id.is_empty() {
         return Err(TxnError::InvalidRequest("the transactional id must not be empty".to_owned()));
     }
-    if id.len() > limits::MAX_NAME {
-        let message =
-            format!("a transactional id of {} bytes exceeds the limit of {} bytes", id.len(), limits::MAX_NAME);
+    if id.len() > MAX_ID_BYTES {
+        let message = format!("a transactional id of {} bytes exceeds the limit of {MAX_ID_BYTES} bytes", id.len());
         return Err(TxnError::InvalidRequest(message));
     }
     Ok(())

@@ -80,7 +80,7 @@ impl World {
         let (id, timeout_ms) = (self.id.clone(), self.timeout_ms);
         self.with_fresh_id(|world, fresh_id| {
             let init = InitProducer { timeout_ms, current, fresh_id };
-            world.step(|shard, step| shard.init(&id, init, step))
+            world.step(|shard, step| shard.init(None, &id, init, step))
         })
     }
 

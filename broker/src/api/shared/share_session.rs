@@ -65,7 +65,7 @@ impl Member {
         let session = match epoch {
             INITIAL_EPOCH => {
                 let (principal, limit) = (ctx.connection.share_holder(broker), config.share_groups.max_share_sessions);
-                sessions.open_as(principal.as_deref(), &key, connection, limit, Session::new)
+                sessions.open(principal.as_deref(), &key, connection, limit, Session::new)
             }
             FINAL_EPOCH => sessions.close(&key),
             _ => sessions.resume(&key, connection, epoch),

@@ -14,7 +14,7 @@ use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::GroupError;
 use jackdaw_broker_core::group::classic::Committer;
-use jackdaw_broker_core::group::shard::{Commit, CommitOffset, FetchedOffset};
+use jackdaw_broker_core::group::shard::{Commit, CommitApi, CommitOffset, FetchedOffset};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_broker_core::txn::EndTxn;
@@ -29,7 +29,7 @@ use uuid::Uuid;
 
 use crate::coordinator::{Groups, Outcome, Transactions, offsets_topic};
 use crate::errors;
-use crate::testing::{TestBroker, topic};
+use crate::testing::{PRINCIPAL, TestBroker, topic};
 use crate::topics::Registry;
 
 const GROUP: &str = "billing";
@@ -323,7 +323,7 @@ async fn clients_are_told_no_offset_that_was_committed_in_the_topic_of_that_name
     let offset = CommitOffset { topic: "orders".into(), topic_id, partition: 0, offset: 7, leader_epoch: -1, metadata };
     let committer = Committer { generation: -1, ..Committer::default() };
     let late = Commit { group: "late".into(), committer, retention_ms: None, offsets: vec![offset] };
-    assert_eq!(groups.commit(late).wait().await, Ok(vec![Ok(())]));
+    assert_eq!(groups.commit(PRINCIPAL, CommitApi::MemberEpochs, late).wait().await, Ok(vec![Ok(())]));
     assert_eq!(offset_in_orders(groups, "late").await, Some(7));
     let request = OffsetFetchRequest::default().with_group_id(text("late").into());
     let orders = OffsetFetchRequestTopic::default().with_name(topic("orders")).with_partition_indexes(vec![0]);

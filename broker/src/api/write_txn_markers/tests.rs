@@ -81,7 +81,7 @@ async fn a_coordinator_that_has_not_heard_of_the_next_one_does_not_sign_markers_
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
-    let producer = broker.transactions.init(&id, init, async { Ok::<_, String>(PRODUCER) }).await.unwrap();
+    let producer = broker.transactions.init(None, &id, init, async { Ok::<_, String>(PRODUCER) }).await.unwrap();
     let added =
         broker.transactions.add_partitions_to_txn(&id, producer, vec![TopicPartition::new("t", 0)], TxnVersion::V0);
     added.wait().await.unwrap();

@@ -13,7 +13,7 @@ use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker};
 use jackdaw_storage::{AppendError, Ticket, TxnCheck};
 
-use super::{Groups, NO_PRINCIPAL, Verdicts};
+use super::{Groups, Verdicts};
 use crate::coordinator::batches;
 use crate::coordinator::machine::Unserved;
 use crate::coordinator::outcome::Outcome;
@@ -87,18 +87,9 @@ impl Groups {
         Ok(cell.partition.ticket(&probe, producer.adds, fresh).map(question))
     }
 
-    /// TxnOffsetCommit of a transaction that is confirmed: a verdict for each offset. They count when the transaction is committed.
-    pub async fn commit_in_transaction(
-        &self,
-        commit: Commit,
-        producer: &TransactionalProducer,
-        confirmed: Ticket,
-    ) -> Result<Verdicts, TransactionalError> {
-        self.commit_in_transaction_as(NO_PRINCIPAL, commit, producer, confirmed).await
-    }
-
-    /// [`Groups::commit_in_transaction`] within the share of `principal`.
-    pub(crate) async fn commit_in_transaction_as(
+    /// TxnOffsetCommit of a verified transaction, within the share of `principal`: a verdict for each offset. The offsets take
+    /// effect when the transaction commits.
+    pub(crate) async fn commit_in_transaction(
         &self,
         principal: &str,
         commit: Commit,
@@ -136,7 +127,7 @@ impl Groups {
         let mut end = inner.machine.depends_on(&group);
         for batch in batches {
             let count = usize::try_from(batch.header().record_count()).unwrap_or_default();
-            end = cell.append_checked(&[batch], check, now_ms)?;
+            end = cell.append(&[batch], check, now_ms)?;
             inner
                 .machine
                 .on_behalf_of(principal, |shard| take_in(shard, producer.id, records.by_ref().take(count), end));
@@ -170,7 +161,7 @@ impl Groups {
         let now_ms = self.shards.wall_ms();
         let batch =
             Batch::check(marker.to_batch(now_ms)).map_err(|error| GroupError::InvalidRequest(error.to_string()))?;
-        let end = cell.append_checked(&[batch], check, now_ms)?;
+        let end = cell.append(&[batch], check, now_ms)?;
         inner.machine.transaction_ended(marker.producer_id, marker.committed, end);
         inner.machine.all_written(end, cell.partition.acknowledged_offset());
         drop(inner);

@@ -92,7 +92,7 @@ async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_sam
     let (broker, transactions) = (test.broker(), &test.broker().transactions);
     let (id, partitions): (TransactionalId, Partitions) = ("txn".into(), vec![TopicPartition::new("t", 0)]);
     let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
-    let producer = transactions.init(&id, init, async { Ok::<_, String>(7) }).await.unwrap();
+    let producer = transactions.init(None, &id, init, async { Ok::<_, String>(7) }).await.unwrap();
     transactions.add_partitions_to_txn(&id, producer, partitions.clone(), TxnVersion::V0).wait().await.unwrap();
     let mut batch = BatchBuilder::new(Codec::None).producer(producer.0, producer.1, 0).transactional(true);
     batch.push(0, None, Some(b"v"), &[]);
@@ -133,7 +133,7 @@ async fn markers_are_not_abandoned_while_the_coordinators_disk_is_slow() {
     let (broker, transactions) = (test.broker(), &test.broker().transactions);
     let id: TransactionalId = "txn".into();
     let init = InitProducer { timeout_ms: 60_000, ..InitProducer::default() };
-    let (producer_id, producer_epoch) = transactions.init(&id, init, async { Ok::<_, String>(7) }).await.unwrap();
+    let (producer_id, producer_epoch) = transactions.init(None, &id, init, async { Ok::<_, String>(7) }).await.unwrap();
     let cell = transactions.shards.cell(&id).unwrap();
     let (partitions, version) = (Vec::new(), TxnVersion::V0);
     let ending = Ending { id, producer_id, producer_epoch, commit: true, partitions, version, number: 0 };

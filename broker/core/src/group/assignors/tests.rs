@@ -7,8 +7,8 @@ use super::*;
 type Counts = BTreeMap<Uuid, i32>;
 type Assign = fn(&[Member<'_>], &Counts) -> Vec<Assignment>;
 
-const UNIFORM: Assign = |members, counts| Assignor::Uniform.assign(members, counts);
-const RANGE: Assign = |members, counts| Assignor::Range.assign(members, counts);
+const UNIFORM: Assign = |members, counts| Assignor::Uniform.assign(members, counts, None);
+const RANGE: Assign = |members, counts| Assignor::Range.assign(members, counts, None);
 const SHARE: Assign =
     |members, counts| simple(members, &counts.iter().map(|(topic, &count)| (*topic, (0..count).collect())).collect());
 
@@ -305,7 +305,7 @@ fn in_racks(assignor: Assignor, members: &[Member<'_>], counts: &Counts) -> Vec<
     const RACKS: [&str; 3] = ["a", "b", "c"];
     let of_members = (0..members.len()).map(|at| Some(RACKS[at % 3])).collect();
     let racks = Racks { of_members, of_partition: &|_, number| vec![RACKS[number as usize % 3]] };
-    assignor.assign_in_racks(members, counts, Some(&racks))
+    assignor.assign(members, counts, Some(&racks))
 }
 
 #[test]

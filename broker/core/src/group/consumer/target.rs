@@ -56,8 +56,7 @@ impl Input {
         let of_partition = |topic, index| self.racks_of(topic, index).unwrap_or_default();
         let of_members = || self.members.iter().map(|member| member.rack.as_deref()).collect();
         let racks = self.image.is_some().then(|| Racks { of_members: of_members(), of_partition: &of_partition });
-        let targets =
-            self.assignor.assign_in_racks(&members.collect::<Vec<_>>(), &self.partition_counts, racks.as_ref());
+        let targets = self.assignor.assign(&members.collect::<Vec<_>>(), &self.partition_counts, racks.as_ref());
         let changed = self.members.iter().zip(targets).filter(|(member, new)| member.target.as_deref() != Some(new));
         changed.map(|(member, target)| (member.id.clone(), target)).collect()
     }

@@ -63,23 +63,12 @@ pub enum NotCopied {
 
 impl Shard {
     /// Stores the source's offsets where they may replace the local ones, and returns why the first of the others stays.
-    /// Discard `history` if the records of this step do not become durable.
+    /// An offset advances only as far as it is `released`. A group's first offset is not held back: without one, its consumers
+    /// may start at the end of the log. Discard `history` if the records of this step do not become durable.
     ///
     /// # Errors
     /// The group cannot store offsets, or a limit rejects one of them.
     pub fn copy_offsets(
-        &mut self,
-        group: &GroupId,
-        offsets: Vec<MirroredOffset>,
-        history: &mut CopyHistory,
-        step: &mut Step,
-    ) -> Result<Option<NotCopied>, GroupError> {
-        self.copy_released_offsets(group, offsets, history, &|commit| Some(commit.clone()), step)
-    }
-
-    /// [`Shard::copy_offsets`], but an offset advances only as far as it is `released`. A group's first offset is not held
-    /// back: without one, its consumers may start at the end of the log.
-    pub fn copy_released_offsets(
         &mut self,
         group: &GroupId,
         offsets: Vec<MirroredOffset>,

@@ -36,7 +36,8 @@ impl World {
 
     /// A simple consumer commits.
     fn commit(&mut self, group: &str, topic: &str, partition: i32, offset: i64) -> Effects {
-        let (verdicts, effects) = self.step(|shard, step| shard.commit(commit(group, topic, partition, offset), step));
+        let (verdicts, effects) = self
+            .step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit(group, topic, partition, offset), step));
         assert_eq!(verdicts, Ok(vec![Ok(())]));
         effects
     }
@@ -56,7 +57,7 @@ impl World {
         let ((), mut effects) = self.step(|shard, step| {
             shard.join(&group, Join { token, fresh: Uuid::from_u128(token.0.into()), ..join }, step)
         });
-        effects.take_reply(token).unwrap()
+        take_reply(&mut effects, token).unwrap()
     }
 
     /// A consumer of `topic` joins, alone, and gets its assignment: its id.
@@ -135,6 +136,12 @@ fn end_of(group: &str) -> Record {
     Record::Group { group: group.into(), value: None }
 }
 
+/// Removes the response to the request `token` from the effects of a step.
+fn take_reply(effects: &mut Effects, token: Token) -> Option<Answer> {
+    let at = effects.replies.iter().position(|(of, _)| *of == token)?;
+    Some(effects.replies.remove(at).1)
+}
+
 #[test]
 fn a_committed_offset_is_a_record_and_can_be_fetched() {
     let mut world = World::new();
@@ -168,7 +175,7 @@ fn commits_of_simple_consumers_make_an_empty_group_without_a_protocol_type() {
 fn a_generation_claimed_of_an_unknown_group_is_refused_and_makes_no_group() {
     let mut world = World::new();
     let commit = Commit { committer: Committer { generation: 3, ..Committer::default() }, ..commit("g", "t", 0, 1) };
-    let (verdict, effects) = world.step(|shard, step| shard.commit(commit, step));
+    let (verdict, effects) = world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step));
     assert_eq!(verdict, Err(GroupError::GroupIdNotFound));
     assert_eq!((effects, world.states()), (Effects::default(), vec![]));
 }
@@ -181,7 +188,9 @@ fn metadata_may_have_as_many_utf_16_units_as_configured() {
         commit.offsets[0].metadata = metadata.into();
         commit
     };
-    let mut verdict = |metadata| world.step(|shard, step| shard.commit(with(metadata), step)).0.unwrap().remove(0);
+    let mut verdict = |metadata| {
+        world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, with(metadata), step)).0.unwrap().remove(0)
+    };
     assert_eq!(verdict("m".repeat(4096)), Ok(()));
     assert_eq!(verdict("ä".repeat(4096)), Ok(()));
     assert_eq!(verdict("m".repeat(4097)), Err(GroupError::OffsetMetadataTooLarge));
@@ -191,7 +200,8 @@ fn metadata_may_have_as_many_utf_16_units_as_configured() {
 fn an_offset_that_no_batch_can_hold_is_refused() {
     let mut world = World::new();
     world.config.max_record_bytes = 66;
-    let (verdicts, _) = world.step(|shard, step| shard.commit(commit("g", "topic", 0, 1), step));
+    let (verdicts, _) =
+        world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit("g", "topic", 0, 1), step));
     assert!(matches!(verdicts.unwrap()[..], [Err(GroupError::RecordTooLarge { limit: 66, .. })]));
 }
 
@@ -258,7 +268,7 @@ fn a_stable_group_loses_the_offsets_of_topics_it_does_not_read_any_more() {
 fn a_retention_time_of_the_clients_own_counts_instead() {
     let mut world = World::new();
     let commit = Commit { retention_ms: Some(1000), ..commit("g", "t", 0, 1) };
-    world.step(|shard, step| shard.commit(commit, step)).0.unwrap();
+    world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step)).0.unwrap();
     world.now_ms += 999;
     assert_eq!(world.expire(), []);
     world.now_ms += 1;

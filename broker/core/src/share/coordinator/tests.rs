@@ -35,7 +35,7 @@ impl Coordinator {
     }
 
     fn run(&mut self, partition: i32, command: Command) -> Result<State, StateError> {
-        self.step(|shard, step| shard.execute(&key(partition), command, step))
+        self.step(|shard, step| shard.execute(&key(partition), command, None, step))
     }
 
     fn initialize(&mut self, partition: i32, state_epoch: i32, start_offset: i64) -> Result<State, StateError> {
@@ -240,10 +240,7 @@ fn a_read_stores_a_new_history_once() {
     let (state, records) = (it.read(4), it.log.len());
     for _ in 0..2 {
         let read = Command::Read { leader_epoch: 4 };
-        assert_eq!(
-            it.step(|shard, step| shard.execute_with_history(&key(0), read, Some(history.clone()), step)),
-            state
-        );
+        assert_eq!(it.step(|shard, step| shard.execute(&key(0), read, Some(history.clone()), step)), state);
     }
     assert_eq!((it.replayed().history(&key(0)), it.log.len()), (Some(&history), records + 1));
 }
@@ -257,6 +254,6 @@ fn a_former_leader_cannot_replace_the_history_of_a_reset() {
     it.initialize(0, 1, 7).unwrap();
     for (leader_epoch, error) in [(3, Some(StateError::FencedLeaderEpoch)), (4, None)] {
         let (read, history) = (Command::Read { leader_epoch }, Some(EpochHistory::ending_in(leader_epoch)));
-        assert_eq!(it.step(|shard, step| shard.execute_with_history(&key(0), read, history, step)).err(), error);
+        assert_eq!(it.step(|shard, step| shard.execute(&key(0), read, history, step)).err(), error);
     }
 }

@@ -5,7 +5,7 @@ fn key(member: &str) -> SessionKey {
 }
 
 fn open(sessions: &mut Sessions<Owner>, member: &str, connection: u64) -> Result<Owner, SessionError> {
-    sessions.open(&key(member), connection, 2, |owner| owner)
+    sessions.open(None, &key(member), connection, 2, |owner| owner)
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn large_sessions_leave_the_reserved_partitions_of_the_others() {
 fn a_principal_leaves_partitions_for_others_and_can_shrink_above_its_share() {
     let mut sessions = Sessions::default();
     for name in ["a", "b"] {
-        sessions.open_as(Some(name), &key(name), 1, 2, |owner| owner).unwrap();
+        sessions.open(Some(name), &key(name), 1, 2, |owner| owner).unwrap();
     }
     assert_eq!(sessions.resize(&key("a"), MAX_PARTITIONS), Err(SessionError::TooManyPartitions));
     sessions.resize(&key("a"), 440_000).unwrap();

@@ -73,19 +73,15 @@ impl Shard {
         self.account.attach(budget);
     }
 
-    /// Evicts the ids without an owner that have been idle longest, until `bytes` are released or no id has been idle for
-    /// `transactional.id.eviction.idle.ms`. Returns the released bytes.
-    pub fn evict_idle(&mut self, bytes: usize, step: &mut Step) -> usize {
-        self.evict_idle_of(UNKNOWN, bytes, step)
-    }
-
     /// Adopts and evicts ids for a new one that belongs to any shard of the budget. Returns whether that made progress.
     pub fn release_for(&mut self, requester: Option<Requester<'_>>, id: &str, step: &mut Step) -> bool {
         let has_scanned = requester.is_some_and(|requester| self.adopt(requester));
-        self.fits(requester, id) || self.evict_idle_of(principal_of(requester), id.len(), step) > 0 || has_scanned
+        self.fits(requester, id) || self.evict_idle(principal_of(requester), id.len(), step) > 0 || has_scanned
     }
 
-    fn evict_idle_of(&mut self, principal: &str, bytes: usize, step: &mut Step) -> usize {
+    /// Evicts the ids of `principal` that have been idle longest, until `bytes` are released or no id has been idle for
+    /// `transactional.id.eviction.idle.ms`. Returns the released bytes.
+    pub(super) fn evict_idle(&mut self, principal: &str, bytes: usize, step: &mut Step) -> usize {
         let mut released = 0;
         while released < bytes
             && let Some(id) = self.oldest_evictable(principal, step)
@@ -117,7 +113,7 @@ impl Shard {
     ) -> Result<(), TxnError> {
         let (needed, mut released) = (stored_bytes(id), 0);
         while !self.fits(requester, id) && released < 2 * needed {
-            match self.evict_idle_of(principal_of(requester), 1, step) {
+            match self.evict_idle(principal_of(requester), 1, step) {
                 0 if released < needed => return Err(TxnError::TooManyIds),
                 0 => break,
                 bytes => released += bytes,

@@ -125,7 +125,7 @@ fn a_request_that_makes_no_sense_is_refused_and_leaves_nothing() {
     world.timeout_ms = 0;
     assert!(matches!(world.init(None), Err(TxnError::InvalidTransactionTimeout { got: 0, .. })));
     world.timeout_ms = 1;
-    for id in [String::new(), "x".repeat(limits::MAX_NAME + 1)] {
+    for id in [String::new(), "x".repeat(MAX_ID_BYTES + 1)] {
         world.id = id.into();
         assert!(matches!(world.init(None), Err(TxnError::InvalidRequest(_))));
         assert!(matches!(world.add((1, 0), &[P]), Err(TxnError::InvalidRequest(_))));

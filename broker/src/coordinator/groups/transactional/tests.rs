@@ -3,12 +3,13 @@
 use jackdaw_broker_core::group::classic::Committer;
 use jackdaw_broker_core::group::limits;
 use jackdaw_broker_core::group::records::OffsetValue;
+use jackdaw_broker_core::group::shard::CommitApi;
 use jackdaw_broker_core::group::shard::CommitOffset;
 use uuid::Uuid;
 
 use super::*;
 use crate::coordinator::machine::Machine;
-use crate::testing::TestBroker;
+use crate::testing::{PRINCIPAL, TestBroker};
 
 fn commit(group: &str) -> Commit {
     let offset = CommitOffset {
@@ -31,12 +32,12 @@ async fn the_log_tells_of_a_group_that_a_transaction_cannot_commit_for_since_the
     let cell = groups.shards.cell("g").unwrap();
     groups.shards.housekeeping(&cell, |shard, step| {
         for group in 0..limits::MAX_GROUPS_PER_SHARD {
-            shard.commit(commit(&group.to_string()), step).unwrap();
+            shard.commit(CommitApi::MemberEpochs, commit(&group.to_string()), step).unwrap();
         }
     });
     assert!(!groups.shards.outside.full.has_told());
     let producer = TransactionalProducer { transactional_id: "p".into(), id: 1, epoch: 0, adds: true };
-    let refused = groups.commit_in_transaction(commit("one too many"), &producer, Ticket::NONE).await;
+    let refused = groups.commit_in_transaction(PRINCIPAL, commit("one too many"), &producer, Ticket::NONE).await;
     assert!(matches!(refused, Err(TransactionalError::Group(GroupError::TooManyGroups))));
     assert!(groups.shards.outside.full.has_told());
 }

@@ -1,14 +1,14 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use jackdaw_broker_core::group::classic::Committer;
-use jackdaw_broker_core::group::shard::{Commit, CommitOffset};
+use jackdaw_broker_core::group::shard::{Commit, CommitApi, CommitOffset};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::placement::partition_for;
 use jackdaw_storage::Operation;
 use uuid::Uuid;
 
-use crate::testing::{TestBroker, until};
+use crate::testing::{PRINCIPAL, TestBroker, until};
 
 /// A group whose offsets are in that one of two partitions.
 fn group_in(partition: usize) -> String {
@@ -35,11 +35,11 @@ async fn a_hung_commit_delays_neither_the_metadata_nor_the_coordinators_on_other
     let (groups, topics) = (test.broker().groups.clone(), &test.broker().topics);
     let (stuck, healthy) = (group_in(0), group_in(1));
     for (group, topic) in [(&stuck, "deleted"), (&healthy, "kept")] {
-        groups.commit(commit(&test, group, topic)).wait().await.unwrap();
+        groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit(&test, group, topic)).wait().await.unwrap();
     }
     hang.begin(Operation::Write, "__consumer_offsets-0/00000000000000000000.log");
     let (committing, late) = (groups.clone(), commit(&test, &stuck, "kept"));
-    let late = tokio::task::spawn_blocking(move || committing.commit(late));
+    let late = tokio::task::spawn_blocking(move || committing.commit(PRINCIPAL, CommitApi::MemberEpochs, late));
     hang.reached().await;
 
     test.publish(vec![Record::TopicRemoved { id: topics.topic("deleted").unwrap().id() }]).await;
@@ -47,7 +47,7 @@ async fn a_hung_commit_delays_neither_the_metadata_nor_the_coordinators_on_other
     let id = topics.topic(CONSUMER_OFFSETS).unwrap().id();
     test.publish(vec![Record::LeaderEpochsRaised { id, epochs: vec![2, 2] }]).await;
     until("the healthy partition is loaded", || !groups.is_loading(&healthy)).await;
-    groups.commit(commit(&test, &healthy, "kept")).wait().await.unwrap();
+    groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit(&test, &healthy, "kept")).wait().await.unwrap();
     assert!(groups.is_loading(&stuck), "[DATA_LOSS] loaded without the commit in flight");
 
     hang.resume();

@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use crate::coordinator::shards::Cell;
 use crate::coordinator::{Groups, Outcome};
-use crate::testing::TestBroker;
+use crate::testing::{PRINCIPAL, TestBroker};
 
 /// Looks who serves the group at the moment when the machine lets its requests go.
 struct LetGo {
@@ -47,7 +47,9 @@ async fn a_machine_has_ended_before_the_next_one_of_its_partition_can_be_read() 
         requires_known_id: false,
         can_skip_assignment: false,
     };
-    let Outcome::Later(mut joined) = groups.join(&"g".into(), join) else { panic!("it waits for other members") };
+    let Outcome::Later(mut joined) = groups.join(PRINCIPAL, &"g".into(), join) else {
+        panic!("it waits for other members")
+    };
     let parked_at = groups.shards.cell("g").unwrap();
     let let_go = Arc::new(LetGo { groups, parked_at, is_still_served_there: OnceLock::new() });
     let waker = Waker::from(let_go.clone());

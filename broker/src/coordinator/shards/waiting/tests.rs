@@ -9,7 +9,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::testing::{DEFAULTS, far_epoch, registered, registration};
 use jackdaw_broker_core::group::classic::Committer;
 use jackdaw_broker_core::group::consumer::{Heartbeat, HeartbeatResponse, TopicFilter};
-use jackdaw_broker_core::group::shard::{Commit, CommitOffset, FetchedOffset};
+use jackdaw_broker_core::group::shard::{Commit, CommitApi, CommitOffset, FetchedOffset};
 use jackdaw_broker_core::group::{GroupError, GroupId};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
@@ -17,7 +17,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
 use crate::coordinator::{Groups, Outcome};
-use crate::testing::TestBroker;
+use crate::testing::{PRINCIPAL, TestBroker};
 
 /// In sync by the metadata, and asks for no records by itself.
 const SILENT: i32 = 11;
@@ -54,7 +54,9 @@ async fn with_silent_replica() -> TestBroker {
 async fn answers_that_wait_in_vain_for_a_replica_are_given_together() {
     let timeout = Duration::from_secs(1);
     let test = with_silent_replica().await;
-    let commits: Vec<_> = (0..5).map(|offset| test.broker().groups.commit(commit("g", offset))).collect();
+    let commits: Vec<_> = (0..5)
+        .map(|offset| test.broker().groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("g", offset)))
+        .collect();
     let asked = test.broker().clock.monotonic();
     for committed in commits {
         assert!(matches!(committed.wait().await, Err(GroupError::NotAvailable(_))));
@@ -67,12 +69,12 @@ async fn answers_that_wait_in_vain_for_a_replica_are_given_together() {
 async fn without_replicas_the_next_coordinator_tells_offsets_though_another_group_was_just_committing() {
     let test = with_silent_replica().await;
     let here = test.broker();
-    let committed = here.groups.commit(commit("committed", 7));
+    let committed = here.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committed", 7));
     let partition = here.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
     let (epoch, end) = (partition.leader_epoch(), partition.log().log_end_offset());
     partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), end, 0).unwrap();
     assert_eq!(committed.wait().await, Ok(vec![Ok(())]));
-    let _nobody_waits = here.groups.commit(commit("committing", 8));
+    let _nobody_waits = here.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committing", 8));
     let gone = Record::BrokerFenced { broker: SILENT, epoch: far_epoch(SILENT), defaults: DEFAULTS };
     here.topics.change(|_| (vec![gone], ())).unwrap();
     assert!(!partition.has_min_isr());
@@ -108,7 +110,10 @@ async fn a_heartbeat_waits_for_a_load_and_for_its_epoch_but_not_for_offset_commi
     let generation = joined.wait().await.unwrap().member_epoch;
 
     let committer = Committer { member_id: "a".into(), instance_id: None, generation };
-    assert!(matches!(here.groups.commit(Commit { committer, ..commit("g", 7) }), Outcome::Later(_)));
+    assert!(matches!(
+        here.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, Commit { committer, ..commit("g", 7) }),
+        Outcome::Later(_)
+    ));
     assert!(matches!(heartbeat(&here.groups, generation), Outcome::Now(Ok(_))));
 
     let next = Groups::new(Arc::new(ArcSwap::from_pointee(Config::clone(&here.config()))), here.clock.clone());

@@ -24,7 +24,7 @@ pub(super) fn commit(
     let commit = Commit { group: GROUP.into(), committer, retention_ms: None, offsets: vec![offset] };
     world.step(|shard, step| match api {
         CommitApi::Transaction => shard.commit_in_transaction(commit, step).map(drop),
-        _ => shard.commit_by(api, commit, step).map(drop),
+        _ => shard.commit(api, commit, step).map(drop),
     })
 }
 

@@ -10,7 +10,7 @@ fn with_budget(limit: usize) -> (World, Arc<Budget>) {
 }
 
 fn try_commit(world: &mut World, group: &str, partition: i32) -> Result<(), GroupError> {
-    world.step(|shard, step| shard.commit(commit(group, "t", partition, 1), step)).0?.remove(0)
+    world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit(group, "t", partition, 1), step)).0?.remove(0)
 }
 
 fn is_over_budget<T>(result: &Result<T, GroupError>) -> bool {
@@ -84,7 +84,7 @@ fn member_metadata_and_assignments_above_the_budget_are_rejected() {
         assignments: [(joined.member_id, vec![0; 20_000].into())].into(),
     };
     let ((), mut effects) = world.step(|shard, step| shard.sync("g", sync, step));
-    assert!(matches!(effects.take_reply(Token(u64::MAX)), Some(Answer::Sync(Err(GroupError::OverBudget(_))))));
+    assert!(matches!(take_reply(&mut effects, Token(u64::MAX)), Some(Answer::Sync(Err(GroupError::OverBudget(_))))));
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn a_commit_that_repeats_a_partition_writes_a_bounded_number_of_bytes() {
     let (mut world, group) = (World::new(), "x".repeat(32_000));
     let mut commit = commit(&group, "t", 0, 1);
     commit.offsets = vec![commit.offsets[0].clone(); 2_000];
-    let (verdicts, effects) = world.step(|shard, step| shard.commit(commit, step));
+    let (verdicts, effects) = world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step));
     assert!(effects.records.len() * group.len() <= limits::MAX_COMMIT_BYTES);
     assert!(matches!(verdicts.unwrap().last(), Some(Err(GroupError::RecordTooLarge { .. }))));
 }
@@ -115,7 +115,7 @@ fn above_the_limit_a_classic_member_rejoins_with_more_metadata_and_gets_its_form
             assignments: [(member_id.clone(), vec![0; assignment].into())].into(),
         };
         let ((), mut effects) = world.step(|shard, step| shard.sync("g", sync, step));
-        assert!(matches!(effects.take_reply(Token(u64::MAX)), Some(Answer::Sync(Ok(_)))));
+        assert!(matches!(take_reply(&mut effects, Token(u64::MAX)), Some(Answer::Sync(Ok(_)))));
     };
     rebalance(100, 500_000);
     budget.set_limit(100);

@@ -23,7 +23,10 @@ fn a_topic_that_has_the_name_of_a_deleted_one_keeps_only_its_own_offsets() {
         for (group, id) in [("g", old), ("h", new), ("i", Uuid::nil())] {
             let mut commit = commit(group, "t", 0, 5);
             commit.offsets[0].topic_id = id;
-            assert_eq!(world.step(|shard, step| shard.commit(commit, step)).0, Ok(vec![Ok(())]));
+            assert_eq!(
+                world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step)).0,
+                Ok(vec![Ok(())])
+            );
         }
         world.step(|shard, step| shard.resume(step));
         let (_, effects) = world.step(|shard, step| shard.forget_replaced(&|_| topic_id, step));
@@ -47,7 +50,7 @@ fn an_offset_in_a_topic_that_is_newer_than_the_metadata_looked_at_stays() {
     world.step(|shard, step| shard.resume(step));
     let mut commit = commit("g", "t", 0, 5);
     commit.offsets[0].topic_id = Uuid::from_u128(1001);
-    assert_eq!(world.step(|shard, step| shard.commit(commit, step)).0, Ok(vec![Ok(())]));
+    assert_eq!(world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step)).0, Ok(vec![Ok(())]));
     let (_, effects) = world.step(|shard, step| shard.forget_replaced(&|_| None, step));
     assert_eq!((effects.records.len(), world.offset("g", "t", 0)), (0, Some(5)));
 }
@@ -78,7 +81,7 @@ fn offsets_in_the_successor_of_a_deleted_topic_stay_whether_a_transaction_holds_
     let commit_in = |world: &mut World, topic_id| {
         let mut commit = commit("g", "t", 0, 5);
         commit.offsets[0].topic_id = topic_id;
-        assert_eq!(world.step(|shard, step| shard.commit(commit, step)).0, Ok(vec![Ok(())]));
+        assert_eq!(world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step)).0, Ok(vec![Ok(())]));
     };
     let offset_after = |mut world: World| {
         world.step(|shard, step| shard.topics_deleted(&Successors::from([("t".into(), Some(new))]), step));

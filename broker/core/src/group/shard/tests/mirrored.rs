@@ -24,7 +24,9 @@ impl Copier {
         let commit = commit("g", "t", 0, offset).offsets.remove(0);
         let offsets = vec![MirroredOffset { commit, high_watermark: self.high_watermark, since_ms: self.since_ms }];
         let history = &mut self.history;
-        let (result, effects) = self.world.step(|shard, step| shard.copy_offsets(&"g".into(), offsets, history, step));
+        let (result, effects) = self.world.step(|shard, step| {
+            shard.copy_offsets(&"g".into(), offsets, history, &|commit| Some(commit.clone()), step)
+        });
         (self.not_copied, self.records) = (result.unwrap(), effects.records.len());
         self.world.now_ms += 1;
         self.world.offset("g", "t", 0)

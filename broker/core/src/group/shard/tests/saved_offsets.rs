@@ -55,7 +55,7 @@ impl Coordinator {
     fn commit(&mut self, topic_id: Uuid, offset: i64) {
         let mut commit = commit("g", "t", 0, offset);
         commit.offsets[0].topic_id = topic_id;
-        self.step(|shard, step| assert_eq!(shard.commit(commit, step), Ok(vec![Ok(())])));
+        self.step(|shard, step| assert_eq!(shard.commit(CommitApi::MemberEpochs, commit, step), Ok(vec![Ok(())])));
     }
 
     fn reconcile(&mut self) {

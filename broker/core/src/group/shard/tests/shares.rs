@@ -26,7 +26,10 @@ fn request<T>(world: &mut World, principal: &str, verb: impl FnOnce(&mut Shard, 
 }
 
 fn try_commit(world: &mut World, principal: &str, group: &str, partition: i32) -> Result<(), GroupError> {
-    request(world, principal, |shard, step| shard.commit(commit(group, "t", partition, 1), step))?.remove(0)
+    request(world, principal, |shard, step| {
+        shard.commit(CommitApi::MemberEpochs, commit(group, "t", partition, 1), step)
+    })?
+    .remove(0)
 }
 
 fn try_pending(world: &mut World, principal: &str, producer: i32, commit: Commit) -> Result<(), GroupError> {

@@ -14,7 +14,7 @@ fn commit(world: &mut World, api: CommitApi, member: &str, epoch: i32, partition
     let commit = Commit { group: GROUP.into(), committer, retention_ms: None, offsets: vec![offset] };
     world.step(|shard, step| match api {
         CommitApi::Transaction => shard.commit_in_transaction(commit, step).map(drop),
-        _ => shard.commit_by(api, commit, step).map(drop),
+        _ => shard.commit(api, commit, step).map(drop),
     })
 }
 
@@ -65,7 +65,7 @@ fn repeated_inputs_and_offsets_do_not_multiply_the_cost_of_a_commit() {
         CommitOffset { topic: "in".into(), topic_id: Uuid::nil(), partition: 0, offset: 7, leader_epoch: -1, metadata };
     let committer = Committer { member_id: member.id.clone(), instance_id: None, generation: member.epoch - 1 };
     let commit = Commit { group: GROUP.into(), committer, retention_ms: None, offsets: vec![offset; 10_000] };
-    assert!(world.step(|shard, step| shard.commit_by(CommitApi::MemberEpochs, commit, step)).is_ok());
+    assert!(world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step)).is_ok());
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn an_id_with_an_unfinished_transaction_is_never_evicted() {
     world.end(open, false).unwrap();
     world.write_markers();
     world.now_ms += 10;
-    world.step(|shard, step| shard.evict_idle(usize::MAX, step));
+    world.step(|shard, step| shard.evict_idle(eviction::UNKNOWN, usize::MAX, step));
     assert_eq!((ids(&world), budget.usage()), (String::new(), Usage::default()));
 }
 
