@@ -527,7 +527,7 @@ pub fn transaction(error: &TxnError) -> Failure {
 /// Why a partition is not part of a transaction.
 pub fn not_added(error: &NotAdded) -> ResponseError {
     match error {
-        NotAdded::Refused(error) => transaction(error).error,
+        NotAdded::Rejected(error) => transaction(error).error,
         NotAdded::NoPartition(error) => *error,
         NotAdded::NotAttempted => ResponseError::OperationNotAttempted,
     }

@@ -1,4 +1,4 @@
-//! The traffic between transaction coordinators and partition leaders.
+//! The requests between transaction coordinators and partition leaders.
 //!
 //! - `verification`: a leader verifies a transactional write with the coordinator.
 //! - `marker_sender`, `write_marker`: the coordinator sends markers, and a leader writes them.

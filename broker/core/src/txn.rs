@@ -1,17 +1,17 @@
-//! Transactions: which producer owns a transactional id, and how its transaction ends.
+//! The transaction coordinator's state machine: which producer owns each transactional id, and how its transaction ends.
 //!
-//! Everything here is a pure state machine: no async, no channel, no file, no clock. Time and the bytes of the log come in
-//! as arguments; everything that should happen outside comes back as [`Effects`].
+//! The state machine is pure: it has no async code, channel, file or clock. The time and the log's records are arguments, and
+//! each step returns the IO that the caller must perform as [`Effects`].
 //!
-//! A transaction ends in two steps. The decision becomes a record first, and from then on it stands. Then each partition
-//! gets its marker, again and again until it has said yes, through restarts and new coordinators too; after the last one
-//! the transaction is complete.
+//! A transaction ends in two phases. First the coordinator stores the decision to commit or abort, which is then final. Then it
+//! sends a marker to each partition, and retries until the partition acknowledges it, also after a restart or a failover. The
+//! transaction is complete after the last acknowledgement.
 //!
 //! Reading order:
-//! 1. [`records`]: what is kept for each id, and the bytes of `__transaction_state`, which are Kafka's;
-//! 2. [`effects`]: what a step of the machine asks for (records, markers, timers);
-//! 3. [`transaction`]: one id, with its state diagram: who may do what, and what comes of it;
-//! 4. [`shard`]: the ids of one `__transaction_state` partition; the only door for callers.
+//! 1. [`records`]: the state of each id, and its encoding in `__transaction_state`, which is Kafka's;
+//! 2. [`effects`]: the records, markers and timers that a step produces;
+//! 3. [`transaction`]: the state transitions of one id, with their diagram;
+//! 4. [`shard`]: the ids of one `__transaction_state` partition, and the only entry point for callers.
 
 pub mod effects;
 mod error;
@@ -33,20 +33,20 @@ pub use records::{Record, State};
 pub use shard::{Described, Listed, Shard};
 pub use transaction::{EndTxn, InitProducer};
 
-/// A transactional id, as the client gave it.
+/// A producer's `transactional.id`.
 pub type TransactionalId = Arc<str>;
-/// Topics and partitions, sorted, each once.
+/// The partitions of a transaction, sorted and without duplicates.
 pub type Partitions = Vec<TopicPartition>;
 
-/// The versions of transactions that clients speak, and that `transaction.version` names.
+/// A version of the transaction protocol: the one that a client uses, or the level of the feature `transaction.version`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TxnVersion {
-    /// The first.
+    /// The original protocol, in which a producer keeps its epoch across transactions.
     #[default]
     V0,
-    /// The same, with records that can take further fields.
+    /// The protocol of `V0`, but the records of `__transaction_state` have tagged fields.
     V1,
-    /// KIP-890: the epoch is bumped at every end.
+    /// Every commit or abort bumps the producer epoch (KIP-890).
     V2,
 }
 
@@ -56,7 +56,7 @@ impl TxnVersion {
         self as i16
     }
 
-    /// The version of a feature level; later ones are served as the latest known.
+    /// The version for a level of `transaction.version`. A level above the highest known version maps to that version.
     pub fn from_level(level: i64) -> TxnVersion {
         match level {
             ..=0 => TxnVersion::V0,
@@ -65,22 +65,23 @@ impl TxnVersion {
         }
     }
 
-    /// The epoch is bumped at every end.
+    /// Whether every commit or abort bumps the producer epoch.
     pub fn bumps_epoch(self) -> bool {
         self >= TxnVersion::V2
     }
 }
 
-/// The settings that the machine obeys.
+/// The settings that the transaction state machine uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TxnConfig {
-    /// `transaction.max.timeout.ms`
+    /// The longest transaction timeout that a producer may request (`transaction.max.timeout.ms`).
     pub max_timeout_ms: i32,
-    /// `transactional.id.expiration.ms`
+    /// The idle time after which a transactional id is removed (`transactional.id.expiration.ms`).
     pub id_expiration_ms: i64,
-    /// `transactional.id.eviction.idle.ms`
+    /// The idle time after which an id may be evicted to free memory (`transactional.id.eviction.idle.ms`).
     pub eviction_idle_ms: i64,
-    /// The largest key plus value that one record of `__transaction_state` may have; follows its `max.message.bytes`.
+    /// The maximum size of the key and value of one `__transaction_state` record, derived from that topic's
+    /// `max.message.bytes`.
     pub max_record_bytes: usize,
     /// The finalized `transaction.version`.
     pub version: TxnVersion,
@@ -98,12 +99,12 @@ impl Default for TxnConfig {
     }
 }
 
-/// What one step of the machine may use: the time, the settings, and where it writes down what should happen.
+/// The context of one state machine operation: the current time, the settings, and the effects that it produces.
 pub struct Step<'a> {
-    /// Wall clock, milliseconds since the epoch; goes into records, never used to measure a wait but across a restart.
+    /// The wall-clock time in Unix milliseconds. Records store it; timers use it only to compute the time left after a restart.
     pub now_ms: i64,
-    /// The settings in force.
+    /// The current settings.
     pub config: &'a TxnConfig,
-    /// What should happen outside.
+    /// Collects the records, timers and markers that the caller must handle after the operation.
     pub effects: &'a mut Effects,
 }

@@ -110,7 +110,7 @@ fn denied(ctx: &Context<'_>, transaction: &AddPartitionsToTxnTransaction) -> Opt
 fn code(result: &Result<(), NotAdded>, version: i16) -> i16 {
     match result {
         Ok(()) => 0,
-        Err(NotAdded::Refused(error)) => refusal(error, version, FENCED_SINCE).code(),
+        Err(NotAdded::Rejected(error)) => refusal(error, version, FENCED_SINCE).code(),
         Err(why) => errors::not_added(why).code(),
     }
 }

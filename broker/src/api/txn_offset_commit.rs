@@ -87,7 +87,7 @@ async fn commit_in_transaction(
 ) -> Result<Verdicts, TransactionalError> {
     let ticket = match broker.groups.to_confirm(&commit.group, producer, broker.verification.ticket())? {
         None => Ticket::NONE,
-        Some((ticket, question)) => match verification::ask(broker, &question).await.pop() {
+        Some((ticket, write)) => match verification::verify(broker, &write).await.pop() {
             Some(Ok(())) => ticket,
             Some(Err(error)) => return Err(TransactionalError::Transaction(refusal(error))),
             None => return Err(TransactionalError::Transaction(ResponseError::CoordinatorNotAvailable)),

@@ -61,7 +61,7 @@ impl Groups {
         history: &mut CopyHistory,
         released: &dyn Fn(&CommitOffset) -> Option<CommitOffset>,
     ) -> Outcome<Result<Option<NotCopied>, GroupError>> {
-        if let Err(error) = self.shards.takes_writes(group) {
+        if let Err(error) = self.shards.check_min_isr(group) {
             return Outcome::Now(Err(error.into()));
         }
         self.step(group, |shard, step| {
@@ -92,7 +92,7 @@ impl Groups {
     ) -> Option<(T, Vec<Record>)> {
         let cell = self.shards.partition(index).ok()?;
         let inner = cell.ready().ok()?;
-        let name = name(cell.led_in(), cell.partition.log().log_end_offset())?;
+        let name = name(cell.coordinator_epoch(), cell.partition.log().log_end_offset())?;
         let mut records = Vec::new();
         for (group, _, offsets) in inner.machine.offsets() {
             records.extend(offsets.iter().map(|(topic, partition, value)| Record::Offset {

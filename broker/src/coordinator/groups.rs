@@ -144,7 +144,7 @@ impl Groups {
         commit: Commit,
     ) -> Outcome<Result<Verdicts, GroupError>> {
         let group = commit.group.clone();
-        if let Err(error) = self.shards.takes_writes(&group) {
+        if let Err(error) = self.shards.check_min_isr(&group) {
             return Outcome::Now(Err(error.into()));
         }
         self.step(&group, |shard, step| {
@@ -188,7 +188,7 @@ impl Groups {
             return Outcome::Now(Ok(None));
         }
         // The list of members is true of the moment, as in the answer to a heartbeat.
-        let ran = self.shards.run_verb(group, |shard, _| match shard.group_type(group) {
+        let ran = self.shards.run_operation(group, |shard, _| match shard.group_type(group) {
             None | Some(GroupType::Classic) => Ok(shard.describe(group)),
             Some(_) => Err(GroupError::wrong_type(group, GroupType::Classic)),
         });
@@ -366,10 +366,10 @@ impl Groups {
         let cell = self.shards.cell(group)?;
         let mut inner = cell.ready()?;
         if may_write(&inner.machine) {
-            cell.takes_writes()?;
+            cell.check_min_isr()?;
         }
         let (sender, receiver) = oneshot::channel();
-        inner.beside.insert(token, sender);
+        inner.per_shard.insert(token, sender);
         let _ = self.shards.take_step(&cell, &mut inner, group, verb);
         self.shards.publish_due(&cell, &inner);
         drop(inner);

@@ -62,11 +62,11 @@ impl Full {
     }
 
     #[cfg(test)]
-    pub(super) fn has_told(&self) -> bool {
+    pub(super) fn has_logged(&self) -> bool {
         self.again_at_ms.load(Ordering::Relaxed) > 0
     }
 
-    pub(super) fn tell(&self, name: &str, error: &dyn Display) {
+    pub(super) fn log_rejection(&self, name: &str, error: &dyn Display) {
         let now_ms = self.now_ms();
         if now_ms >= self.again_at_ms.load(Ordering::Relaxed) {
             self.again_at_ms.store(now_ms + EVERY_MS, Ordering::Relaxed);

@@ -25,7 +25,7 @@ pub(crate) trait Machine: Default + Send + 'static {
     /// A timer's name.
     type Timer: Clone + Debug + Eq + Hash + Ord + Send;
     /// What is kept beside the machine of one partition, and goes with it.
-    type Beside: Default + Send;
+    type PerShard: Default + Send;
     /// What the machines of all partitions share outside.
     type Outside: Send + Sync;
     /// Why a verb is refused.
@@ -84,7 +84,7 @@ pub(crate) struct ReleaseContext<'a, M: Machine> {
     /// Whose step it was.
     pub(crate) key: &'a str,
     pub(crate) cell: &'a Arc<Cell<M>>,
-    pub(crate) beside: &'a mut M::Beside,
+    pub(crate) per_shard: &'a mut M::PerShard,
     pub(crate) outside: &'a M::Outside,
 }
 

@@ -1,14 +1,12 @@
-//! The only place where a pure machine meets the log and the clock.
+//! The runtime of the coordinators: connects their pure state machines to the log and the clock.
 //!
-//! One [`Cell`] per partition of an internal topic: the machine, its timers and what is kept beside it, behind one short
-//! lock, which is never held across a wait. A verb runs the machine, appends the records it asks for, releases the
-//! answers it makes and sets its timers, all under that lock: so the log has the records in the order in which they took
-//! effect. Every answer, also one that only reads and also an error, then waits until the records that it is based on are
-//! durable.
+//! Each partition of an internal topic that this broker leads has one [`Cell`], with the partition's state machine (its
+//! *shard*) and timers under one lock. An operation runs the state machine, appends its records, releases its responses and
+//! sets its timers, all under that lock. So the log has the records in the order in which they took effect. After the lock is
+//! released, every response waits until the records that it depends on are durable, even an error or the response to a read.
 //!
-//! If an append or a sync fails, memory is ahead of the log for good: the machine stops, answers everybody who waits with
-//! "not here", and stays away until the log is read again: once it takes writes and somebody asks for one of its keys, or
-//! at a restart.
+//! If an append or a sync fails, the state in memory is ahead of the log. The shard then stops, and its requests get
+//! NOT_COORDINATOR until it is reloaded from the log, once the disk accepts writes again or after a restart.
 
 mod background;
 mod opening;
@@ -38,25 +36,26 @@ use crate::partition::{AppendMutex, Partition};
 use crate::spawn;
 use background::Background;
 
-/// Keys whose expiry is looked at under one hold of the lock.
-const EXPIRE_AT_ONCE: usize = 256;
-/// How often partitions that could not be written are tried again, and at first those that could not be read.
+/// The number of keys that the expiry scan checks before it releases the shard's lock.
+const EXPIRY_BATCH: usize = 256;
+/// The interval between attempts to reload a shard after a failed write. It is also the first backoff after a failed load.
 const RESUME_EVERY_MS: u64 = 1000;
-/// Nothing is due: look again when woken.
+/// The deadline of a shard that has no timer.
 const NEVER: u64 = u64::MAX;
 
-/// The partitions of one internal topic that this broker leads, each with its machine.
+/// The partitions of one internal topic that this broker leads, each with its state machine.
 pub(crate) struct Shards<M: Machine> {
     config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
-    /// Unset until the topic exists. A partition that is offline has no cell.
+    /// The cell of each partition; `None` until the topic exists. A partition that is offline or has another leader has no
+    /// cell.
     cells: ArcSwapOption<Cells<M>>,
-    /// Wakes the timer task when something is due earlier than it knows.
-    earlier: Arc<Notify>,
-    /// There are partitions to be read.
-    to_load: Notify,
+    /// Wakes the timer task when a timer is set before the deadline that the task waits for, or when a shard fails.
+    timer_wakeup: Arc<Notify>,
+    /// Wakes the timer task when there are shards to load.
+    load_wakeup: Notify,
     background: Arc<Background>,
-    /// Machines that are no longer served, and that a slow append keeps from stopping.
+    /// The shards that this broker no longer leads, but cannot stop yet because a slow append holds their lock.
     resigning: Mutex<Vec<Arc<Cell<M>>>>,
     pub(crate) outside: M::Outside,
 }
@@ -66,95 +65,97 @@ struct Cells<M: Machine> {
     by_partition: Vec<Option<Arc<Cell<M>>>>,
 }
 
-/// One partition with its machine.
+/// One partition of an internal topic, with its state machine.
 pub(crate) struct Cell<M: Machine> {
     pub(crate) partition: Arc<Partition>,
     inner: AppendMutex<Inner<M>>,
-    /// The machine is stopped, or will be as soon as its lock is free.
+    /// The shard is stopped, or will be as soon as its lock is free.
     is_stopped: AtomicBool,
-    /// The machine is loading and no thread reads its partition yet, so no append holds its lock.
+    /// The shard must be loaded, and no thread has begun to load it. So no append holds its lock.
     needs_load: AtomicBool,
-    /// The next deadline, on the monotonic clock in milliseconds; [`NEVER`] if there is none.
+    /// The deadline of the shard's next timer, on the monotonic clock in milliseconds; [`NEVER`] if it has no timer.
     due_ms: AtomicU64,
-    /// That of the last append.
+    /// The leader epoch of the last append.
     leader_epoch: AtomicI32,
-    /// See [`Cell::led_in`].
-    led_in: AtomicI32,
+    /// The value of [`Cell::coordinator_epoch`].
+    coordinator_epoch: AtomicI32,
     commit_timeout: Duration,
-    /// Wakes the timer task, which has a partition read again that could not be written.
-    failed: Arc<Notify>,
+    /// Wakes the timer task after a failed write or load, so that it reloads the shard.
+    timer_wakeup: Arc<Notify>,
 }
 
-/// What the lock of a [`Cell`] guards.
+/// The state that the lock of a [`Cell`] protects.
 pub(crate) struct Inner<M: Machine> {
     status: Status,
-    /// A thread is at it: another one could come to its end when the log has gone on.
+    /// A thread is loading the partition. A second one must not start, because it could install its outdated state after new
+    /// appends.
     is_being_read: bool,
-    /// The failed attempts to read it since the last success.
+    /// The number of failed attempts to load the partition since the last successful one.
     load_failures: u32,
-    /// It is not read again before, on the monotonic clock in milliseconds.
-    again_ms: u64,
+    /// The earliest time for the next attempt to load the partition, on the monotonic clock in milliseconds.
+    retry_at_ms: u64,
     pub(crate) machine: M,
     timers: Timers<M::Timer>,
-    pub(crate) beside: M::Beside,
+    pub(crate) per_shard: M::PerShard,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Status {
     Loading,
     Ready,
-    /// It is damaged.
-    Broken,
-    /// It could not be written: a full disk, or one that failed. Or it could not be read, for want of descriptors, say.
+    /// The partition's log is corrupt, so loading it is not retried.
+    Corrupt,
+    /// A write failed because the disk is full or offline, or a load failed for a transient cause such as a lack of file
+    /// descriptors. The shard is reloaded later.
     Failed,
-    /// The topic was deleted, or the broker stops.
+    /// Another broker leads the partition, the topic was deleted, or this broker is shutting down.
     Stopped,
 }
 
-/// What a verb came to.
-pub(crate) struct Ran<M: Machine, T> {
+/// The result of an operation, with the log position that its response must wait for.
+pub(crate) struct Executed<M: Machine, T> {
     pub(crate) cell: Arc<Cell<M>>,
     pub(crate) result: Result<T, M::Error>,
-    /// The answer rests on the records below this offset.
+    /// The response depends on the records below this offset.
     pub(crate) until: i64,
-    /// Some of them are its own.
+    /// Whether the operation itself wrote some of the records below `until`.
     wrote: bool,
 }
 
 impl<M: Machine> Shards<M> {
-    /// No partition yet: [`Shards::lead`] brings them.
+    /// Creates the runtime without any shard. [`Shards::follow`] adds those that this broker leads.
     pub(crate) fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>, outside: M::Outside) -> Shards<M> {
         Shards {
             config,
             clock,
             cells: ArcSwapOption::empty(),
-            earlier: Arc::new(Notify::new()),
-            to_load: Notify::new(),
+            timer_wakeup: Arc::new(Notify::new()),
+            load_wakeup: Notify::new(),
             background: Arc::default(),
             resigning: Mutex::default(),
             outside,
         }
     }
 
-    /// The id of the topic whose partitions are open; `None` if it must be made first.
+    /// The id of the internal topic; `None` if the topic must be created first.
     pub(crate) fn topic_id(&self) -> Option<Uuid> {
         self.cells.load().as_ref().map(|cells| cells.topic_id)
     }
 
-    /// Shows `look` every machine that is served, one after the other; an error if one is not loaded yet.
-    pub(crate) fn each(&self, mut look: impl FnMut(&M)) -> Result<(), Unserved> {
+    /// Calls `visit` for each shard that is ready. Fails if a shard is still loading.
+    pub(crate) fn each(&self, mut visit: impl FnMut(&M)) -> Result<(), Unserved> {
         for cell in self.all() {
             let inner = cell.lock_for_request()?;
             match inner.status {
                 Status::Loading => return Err(Unserved::Loading),
-                Status::Ready => look(&inner.machine),
-                Status::Broken | Status::Failed | Status::Stopped => {}
+                Status::Ready => visit(&inner.machine),
+                Status::Corrupt | Status::Failed | Status::Stopped => {}
             }
         }
         Ok(())
     }
 
-    /// Like [`Shards::each`], but skips the machines that are not loaded or whose lock is held by a slow append.
+    /// Like [`Shards::each`], but skips the shards that are not loaded or whose lock is held by a slow append.
     pub(crate) fn each_available(&self, mut visit: impl FnMut(&M)) {
         for cell in self.all() {
             if let Some(inner) = cell.inner.lock_unless_stalled().filter(|inner| inner.status == Status::Ready) {
@@ -163,23 +164,24 @@ impl<M: Machine> Shards<M> {
         }
     }
 
-    /// Stops: parked clients are sent to look for the coordinator again.
+    /// Stops all shards. Their waiting requests get NOT_COORDINATOR.
     pub(crate) fn stop(&self) {
         self.all().iter().for_each(|cell| cell.stop());
     }
 
-    /// The timer task: fires the timers of all machines, removes what has expired, and has partitions read, until it is
-    /// dropped. It appends nothing itself, so a disk that hangs delays only its own partitions.
+    /// Runs the timer task until the future is dropped: fires the timers of all shards, removes expired state, and starts
+    /// `load` when shards must be loaded. The task itself appends nothing, so a hung disk delays only the partitions on that
+    /// disk.
     pub(crate) async fn run(self: &Arc<Self>, load: impl Fn() + Clone + Send + 'static) {
         let expire_every_ms = || M::expire_every_ms(&self.config.load());
         let mut expire_at_ms = self.now_ms() + expire_every_ms();
         let mut expiry = JoinSet::new();
         loop {
-            let woken = self.earlier.notified();
+            let woken = self.timer_wakeup.notified();
             let now_ms = self.now_ms();
             for cell in self.all() {
                 if cell.due_ms.load(Ordering::Acquire) <= now_ms {
-                    // `fire` publishes the next deadline.
+                    // Clear the deadline, so that the shard is not fired twice. `fire` publishes the next one.
                     cell.due_ms.store(NEVER, Ordering::Release);
                     let shards = self.clone();
                     drop(spawn::blocking(move || shards.fire(&cell, now_ms)));
@@ -198,9 +200,9 @@ impl<M: Machine> Shards<M> {
             let wait_ms = due_ms.min(expire_at_ms).min(resume_at_ms).saturating_sub(self.now_ms());
             tokio::select! {
                 () = woken => {}
-                () = self.to_load.notified() => {
+                () = self.load_wakeup.notified() => {
                     let load = load.clone();
-                    // It ends by itself; the cells tell what it read.
+                    // The job is not awaited, because it records its result in the status of each cell.
                     drop(spawn::blocking(load));
                 }
                 () = tokio::time::sleep(Duration::from_millis(wait_ms)) => {}
@@ -208,19 +210,19 @@ impl<M: Machine> Shards<M> {
         }
     }
 
-    /// Removes what has expired.
+    /// Removes the expired keys of all shards.
     pub(crate) async fn expire(&self) {
         for cell in self.all() {
             let mut after = None;
-            // A machine with a slow append is left for the next time.
+            // A shard whose lock is held by a slow append is skipped until the next scan.
             while cell.inner.lock_unless_stalled().is_some() {
                 let mut next = None;
-                self.housekeeping(&cell, |machine, step| next = machine.expire(after.take(), EXPIRE_AT_ONCE, step));
+                self.housekeeping(&cell, |machine, step| next = machine.expire(after.take(), EXPIRY_BATCH, step));
                 if next.is_none() {
                     break;
                 }
                 after = next;
-                // The lock was given back; let requests of this shard go before the next portion.
+                // Yield with the lock released, so that requests for this shard can run before the next batch of keys.
                 tokio::task::yield_now().await;
             }
         }
@@ -236,68 +238,71 @@ impl<M: Machine> Shards<M> {
         self.publish_due(cell, &inner);
     }
 
-    /// A step that nobody waits for; nothing where the machine is not served.
-    pub(crate) fn housekeeping(&self, cell: &Arc<Cell<M>>, verb: impl FnOnce(&mut M, &mut M::Step<'_>)) {
+    /// Runs an operation that has no response. Does nothing if the shard is not ready.
+    pub(crate) fn housekeeping(&self, cell: &Arc<Cell<M>>, operation: impl FnOnce(&mut M, &mut M::Step<'_>)) {
         let mut inner = cell.inner.lock();
         if inner.status == Status::Ready {
-            let _ = self.take_step(cell, &mut inner, "", verb);
+            let _ = self.take_step(cell, &mut inner, "", operation);
             self.publish_due(cell, &inner);
         }
     }
 
-    /// A verb whose answer is known at once, and given when what it rests on is safe.
+    /// Runs an operation on the key's shard, and returns its result once the records that it depends on are durable and
+    /// replicated.
     pub(crate) fn step<T: Send + 'static>(
         &self,
         key: &str,
-        verb: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
+        operation: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
     ) -> Outcome<Result<T, M::Error>> {
-        match self.run_verb(key, verb) {
+        match self.run_operation(key, operation) {
             Err(error) => Outcome::Now(Err(error)),
-            Ok(Ran { cell, result, until, wrote: true }) => cell.when_durable(until, result),
-            Ok(Ran { cell, result, until, wrote: false }) => cell.when_committed(until, result),
+            Ok(Executed { cell, result, until, wrote: true }) => cell.when_durable(until, result),
+            Ok(Executed { cell, result, until, wrote: false }) => cell.when_committed(until, result),
         }
     }
 
-    /// Runs a verb whose result waits for no write. Unlike [`Shards::run_verb`], it does not look up what the key depends on.
+    /// Runs an operation whose result waits for no write. Unlike [`Shards::run_operation`], it does not look up the offset that
+    /// the key depends on.
     pub(crate) fn run_now<T>(
         &self,
         key: &str,
-        verb: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
+        operation: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
     ) -> Result<T, M::Error> {
         let cell = self.cell(key)?;
         let mut inner = cell.ready()?;
-        let result = self.take_step(&cell, &mut inner, key, verb)?;
+        let result = self.take_step(&cell, &mut inner, key, operation)?;
         self.publish_due(&cell, &inner);
         result
     }
 
-    /// Runs a verb on the key's machine.
-    pub(crate) fn run_verb<T>(
+    /// Runs an operation on the key's shard. The caller must delay the response until the returned offset is durable.
+    pub(crate) fn run_operation<T>(
         &self,
         key: &str,
-        verb: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
-    ) -> Result<Ran<M, T>, M::Error> {
+        operation: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
+    ) -> Result<Executed<M, T>, M::Error> {
         let cell = self.cell(key)?;
         let mut inner = cell.ready()?;
         let before = inner.machine.depends_on(key);
-        let result = self.take_step(&cell, &mut inner, key, verb)?;
+        let result = self.take_step(&cell, &mut inner, key, operation)?;
         self.publish_due(&cell, &inner);
         let until = inner.machine.depends_on(key);
         drop(inner);
-        Ok(Ran { cell, result, until, wrote: until != before })
+        Ok(Executed { cell, result, until, wrote: until != before })
     }
 
-    /// Runs the machine and does what it asks for. `key` is whose records, if any, are written.
+    /// Runs an operation under the shard's lock, and performs its effects: appends its records, sets its timers and releases
+    /// its responses. `key` is the group or transactional id of the operation, or empty for housekeeping.
     pub(crate) fn take_step<T>(
         &self,
         cell: &Arc<Cell<M>>,
         inner: &mut Inner<M>,
         key: &str,
-        verb: impl FnOnce(&mut M, &mut M::Step<'_>) -> T,
+        operation: impl FnOnce(&mut M, &mut M::Step<'_>) -> T,
     ) -> Result<T, Unserved> {
         let config = M::config(&self.config.load(), &cell.partition, &self.outside);
         let mut effects = M::Effects::default();
-        let result = verb(&mut inner.machine, &mut M::step(self.clock.now_ms(), &config, &mut effects));
+        let result = operation(&mut inner.machine, &mut M::step(self.clock.now_ms(), &config, &mut effects));
         if inner.machine.has_records(&effects) {
             self.write(cell, inner, &effects)?;
         }
@@ -308,12 +313,12 @@ impl<M: Machine> Shards<M> {
                 None => inner.timers.cancel(&timer),
             }
         }
-        let place = ReleaseContext { key, cell, beside: &mut inner.beside, outside: &self.outside };
+        let place = ReleaseContext { key, cell, per_shard: &mut inner.per_shard, outside: &self.outside };
         inner.machine.release(effects, place);
         Ok(result)
     }
 
-    /// Appends what the machine has taken into memory already.
+    /// Appends the records of a step, which the state machine has already applied to its memory. Stops the shard if that fails.
     fn write(&self, cell: &Cell<M>, inner: &mut Inner<M>, effects: &M::Effects) -> Result<(), Unserved> {
         let now_ms = self.clock.now_ms();
         let max_bytes = batches::max_bytes(&cell.partition);
@@ -331,28 +336,28 @@ impl<M: Machine> Shards<M> {
     pub(crate) fn publish_due(&self, cell: &Cell<M>, inner: &Inner<M>) {
         let due_ms = inner.timers.next_ms().unwrap_or(NEVER);
         if due_ms < cell.due_ms.swap(due_ms, Ordering::AcqRel) {
-            self.earlier.notify_one();
+            self.timer_wakeup.notify_one();
         }
     }
 
-    /// A look at the configuration in effect.
-    pub(crate) fn with_config<T>(&self, look: impl FnOnce(&Config) -> T) -> T {
-        look(&self.config.load())
+    /// Calls `read` with the current configuration.
+    pub(crate) fn with_config<T>(&self, read: impl FnOnce(&Config) -> T) -> T {
+        read(&self.config.load())
     }
 
-    /// Whether the partition that holds the key has the replicas that a write needs.
-    pub(crate) fn takes_writes(&self, key: &str) -> Result<(), Unserved> {
-        self.cell(key)?.takes_writes()
+    /// Checks that the ISR of the key's partition has at least `min.insync.replicas` members.
+    pub(crate) fn check_min_isr(&self, key: &str) -> Result<(), Unserved> {
+        self.cell(key)?.check_min_isr()
     }
 
-    /// The partition that holds the key.
+    /// The cell of the partition that stores the key.
     pub(crate) fn cell(&self, key: &str) -> Result<Arc<Cell<M>>, Unserved> {
         let cells = self.cells.load();
         let cells = &cells.as_ref().ok_or(Unserved::NotHere)?.by_partition;
         cells.get(partition_for(key, cells.len())).cloned().flatten().ok_or(Unserved::NotHere)
     }
 
-    /// A partition by its index.
+    /// The cell of the partition with this index.
     pub(crate) fn partition(&self, index: i32) -> Result<Arc<Cell<M>>, Unserved> {
         let cells = self.cells.load();
         let cells = &cells.as_ref().ok_or(Unserved::NotHere)?.by_partition;
@@ -372,22 +377,27 @@ impl<M: Machine> Shards<M> {
         self.clock.monotonic().as_millis() as u64
     }
 
-    /// The wall clock, for records.
+    /// The wall-clock time in Unix milliseconds, for the timestamps of records.
     pub(crate) fn wall_ms(&self) -> i64 {
         self.clock.now_ms()
     }
 }
 
 impl<M: Machine> Cell<M> {
-    fn new(partition: Arc<Partition>, led_in: i32, commit_timeout: Duration, failed: Arc<Notify>) -> Cell<M> {
+    fn new(
+        partition: Arc<Partition>,
+        coordinator_epoch: i32,
+        commit_timeout: Duration,
+        timer_wakeup: Arc<Notify>,
+    ) -> Cell<M> {
         let inner = Inner {
             status: Status::Loading,
             is_being_read: false,
             load_failures: 0,
-            again_ms: 0,
+            retry_at_ms: 0,
             machine: M::default(),
             timers: Timers::default(),
-            beside: M::Beside::default(),
+            per_shard: M::PerShard::default(),
         };
         let leader_epoch = AtomicI32::new(partition.leader_epoch());
         Cell {
@@ -397,49 +407,49 @@ impl<M: Machine> Cell<M> {
             needs_load: AtomicBool::new(true),
             due_ms: AtomicU64::new(NEVER),
             leader_epoch,
-            led_in: AtomicI32::new(led_in),
+            coordinator_epoch: AtomicI32::new(coordinator_epoch),
             commit_timeout,
-            failed,
+            timer_wakeup,
         }
     }
 
-    /// Locks the machine. While a slow append holds the lock, a bounded number of requests wait off the workers. The others
-    /// get the error of a coordinator that is loading, after which clients retry on the same broker.
+    /// Locks the shard. While a slow append holds the lock, a bounded number of requests wait outside the request workers. The
+    /// others get COORDINATOR_LOAD_IN_PROGRESS, after which clients retry on the same broker.
     pub(crate) fn lock_for_request(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
         let wait = || self.partition.flusher().queue().try_wait(|| self.inner.lock());
         self.inner.lock_unless_stalled().or_else(wait).ok_or(Unserved::Loading)
     }
 
-    /// The machine, if it is served.
+    /// Locks the shard for a request. Fails unless the shard is loaded and running.
     pub(crate) fn ready(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
         let inner = self.lock_for_request()?;
         match inner.status {
             Status::Ready => Ok(inner),
             Status::Loading => Err(Unserved::Loading),
-            Status::Broken | Status::Failed | Status::Stopped => Err(Unserved::NotHere),
+            Status::Corrupt | Status::Failed | Status::Stopped => Err(Unserved::NotHere),
         }
     }
 
-    /// Whether the machine is served and satisfies `condition`. `None` if a slow append holds the lock: unlike an error of
-    /// [`Cell::ready`], that says nothing about the machine.
+    /// Whether the shard is ready and satisfies `condition`. Returns `None` if a slow append holds the lock, so that the caller
+    /// can distinguish that from a shard that is stopped.
     pub(crate) fn is_ready_and(&self, condition: impl FnOnce(&M) -> bool) -> Option<bool> {
         let inner = self.lock_for_request().ok()?;
         Some(inner.status == Status::Ready && condition(&inner.machine))
     }
 
-    /// Whether the partition has the replicas that a write needs.
-    pub(crate) fn takes_writes(&self) -> Result<(), Unserved> {
+    /// Checks that the partition's ISR has at least `min.insync.replicas` members.
+    pub(crate) fn check_min_isr(&self) -> Result<(), Unserved> {
         if self.partition.has_min_isr() {
             return Ok(());
         }
-        let (wanted, in_sync) = self.partition.in_sync();
+        let (min_isr, isr_size) = self.partition.in_sync();
         Err(Unserved::Unavailable(format!(
-            "the ISR size of the {} partition is {in_sync}, but min.insync.replicas is {wanted}",
+            "the ISR size of the {} partition is {isr_size}, but min.insync.replicas is {min_isr}",
             M::TOPIC
         )))
     }
 
-    /// Appends batches, which end at the offset that is returned.
+    /// Appends the batches, and returns the offset after the last one.
     pub(crate) fn append(&self, batches: &[Batch], check: TxnCheck, now_ms: i64) -> Result<i64, AppendError> {
         let mut results = Vec::with_capacity(batches.len());
         let epoch =
@@ -452,13 +462,13 @@ impl<M: Machine> Cell<M> {
         Ok(end)
     }
 
-    /// The last epoch in which the metadata have let this machine go on. The partition itself may be in a later one, in which
-    /// another broker leads, before the machine is stopped for that.
-    pub(crate) fn led_in(&self) -> i32 {
-        self.led_in.load(Ordering::Acquire)
+    /// The latest leader epoch in which this shard is the coordinator. The partition can already have a later epoch, with
+    /// another leader, before the shard is stopped.
+    pub(crate) fn coordinator_epoch(&self) -> i32 {
+        self.coordinator_epoch.load(Ordering::Acquire)
     }
 
-    /// The epoch of leadership of the last append.
+    /// The leader epoch of the last append.
     pub(crate) fn epoch(&self) -> i32 {
         self.leader_epoch.load(Ordering::Acquire)
     }
@@ -478,7 +488,7 @@ impl<M: Machine> Cell<M> {
         inner.stop();
         if !stopped {
             inner.status = Status::Failed;
-            self.failed.notify_one();
+            self.timer_wakeup.notify_one();
         }
         Unserved::NotHere
     }
@@ -498,10 +508,10 @@ impl<M: Machine> Cell<M> {
 }
 
 impl<M: Machine> Inner<M> {
-    /// Dropping what is beside the machine tells those who wait.
+    /// Discards the shard's state. Dropping `per_shard` fails the requests that wait in it.
     fn stop(&mut self) {
         self.status = Status::Stopped;
-        self.beside = M::Beside::default();
+        self.per_shard = M::PerShard::default();
         self.timers = Timers::default();
         self.machine = M::default();
     }

@@ -33,22 +33,22 @@ use crate::topics::{Registry, Topics};
 use machine::{Decided, Outside};
 pub use partitions::{NotAdded, missing};
 
-/// The pauses between checks of whether a transaction has ended.
+/// The backoff between attempts to add partitions while the id's previous transaction is completing.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(64));
-/// After this many checks, the producer gets CONCURRENT_TRANSACTIONS and retries itself.
-const RETRIES: u32 = 7;
+/// After this many retries by the broker, the producer gets CONCURRENT_TRANSACTIONS and retries itself.
+const MAX_RETRIES: u32 = 7;
 
 /// All transactional ids that this broker coordinates.
 pub struct Transactions {
     pub(crate) shards: Arc<Shards<Shard>>,
-    /// Ends that are decided, on their way to the task that writes their markers.
+    /// The queue of transactions that are decided to commit or abort. The task that sends their markers takes this receiver.
     pub(crate) decided: Mutex<Option<mpsc::UnboundedReceiver<Decided>>>,
-    /// The metadata that was followed last.
-    following: Mutex<Arc<Image>>,
+    /// The metadata image of the last call of [`Transactions::follow`].
+    applied_image: Mutex<Arc<Image>>,
 }
 
 impl Transactions {
-    /// No partition yet: [`follow`](Transactions::follow) brings them.
+    /// Creates the coordinator without any shard. [`Transactions::follow`] adds those that this broker leads.
     pub fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> Transactions {
         let (sender, decided) = mpsc::unbounded_channel();
         let budget = Budget::new("transaction.state.max.bytes", config.load().memory.transaction_bytes);
@@ -57,19 +57,20 @@ impl Transactions {
         Transactions {
             shards: Arc::new(Shards::new(config, clock, outside)),
             decided: Mutex::new(Some(decided)),
-            following: Mutex::default(),
+            applied_image: Mutex::default(),
         }
     }
 
-    /// The id of the topic whose partitions are open; `None` if it must be made first.
+    /// The topic id of `__transaction_state`; `None` if the topic must be created first.
     pub fn topic_id(&self) -> Option<Uuid> {
         self.shards.topic_id()
     }
 
-    /// Follows the metadata: takes over the partitions of `__transaction_state` that this broker leads now, gives up those
-    /// that others lead, and speaks the version that is finalized. To be called after each publication.
+    /// Applies a metadata change: creates and stops shards to match the partitions of `__transaction_state` that this broker
+    /// leads, adopts the finalized `transaction.version`, and aborts the transactions that a topic's deletion interrupted. Must
+    /// be called after each new metadata image is published.
     pub fn follow(&self, registry: &Registry, node: i32) {
-        let mut before = self.following.lock();
+        let mut before = self.applied_image.lock();
         if registry.image.version < before.version {
             return;
         }
@@ -88,16 +89,17 @@ impl Transactions {
         }
     }
 
-    /// Applies the undeletions to a shard that has just been loaded.
+    /// Aborts the transactions of a newly loaded shard that were interrupted by the deletion of a topic that has since been
+    /// undeleted.
     fn abort_interrupted(&self, cell: &Arc<Cell<Shard>>) {
-        let image = self.following.lock().clone();
+        let image = self.applied_image.lock().clone();
         for (_, it) in deleted_topics::undeletions(&image) {
             self.shards.housekeeping(cell, |shard, step| shard.abort_interrupted(&it.former_name, it.deleted_ms, step));
         }
     }
 
-    /// Makes the topic if it is not there (any more) and opens its partitions, on the active controller. Waits for the disk
-    /// where it has to.
+    /// Creates `__transaction_state` if it is missing and this node is the active controller, and loads the partitions that
+    /// this broker leads. May block on the disk.
     pub fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), TxnError> {
         let open = || {
             let node = self.shards.with_config(|config| config.node_id);
@@ -107,27 +109,28 @@ impl Transactions {
         Ok(self.shards.ensure_open(topics, is_alone, open, || self.load())?)
     }
 
-    /// Reads the partitions that [`follow`](Transactions::follow) found records in. Waits for the disk.
+    /// Loads the shards that [`Transactions::follow`] has created. Blocks on the disk.
     pub fn load(&self) {
         self.shards.load(|cell| self.abort_interrupted(cell));
     }
 
-    /// Whether this broker can coordinate the id now.
+    /// Checks that this broker can currently coordinate the transactional id.
     pub fn coordinates(&self, id: &str) -> Result<(), TxnError> {
         Ok(self.shards.coordinates(id)?)
     }
 
-    /// Reads the partition that holds the id again if it could not be written and can be again. Waits for the disk.
+    /// Reloads the id's shard if a write to it has failed and its disk accepts writes again. Blocks on the disk.
     pub fn resume(&self, id: &str) {
         self.shards.resume(id, |cell| self.abort_interrupted(cell));
     }
 
-    /// Stops.
+    /// Stops all shards, for the broker's shutdown.
     pub fn stop(&self) {
         self.shards.stop();
     }
 
-    /// Aborts transactions that take too long, and forgets ids that nobody uses, until it is dropped.
+    /// Runs the timer task until the future is dropped: aborts transactions that time out, and removes expired transactional
+    /// ids.
     pub async fn run_timers(self: Arc<Self>) {
         let transactions = self.clone();
         self.shards.run(move || transactions.load()).await;
@@ -145,31 +148,32 @@ impl Transactions {
         init: InitProducer,
         new_id: impl Future<Output = Result<i64, impl Display>>,
     ) -> Result<(i64, i16), TxnError> {
-        let verb = |shard: &mut Shard, fresh_id, step: &mut Step<'_>| {
+        let operation = |shard: &mut Shard, fresh_id, step: &mut Step<'_>| {
             shard.init(requester, id, InitProducer { fresh_id, ..init }, step)
         };
-        match self.with_fresh_id(id, new_id, verb).await {
+        match self.with_fresh_id(id, new_id, operation).await {
             Err(TxnError::TooManyIds) => Err(self.evict_in_all_partitions(requester, id)),
             result => result,
         }
     }
 
-    /// The partition of `id` has no id to evict, but other partitions share its budget. The client's retry uses the space.
+    /// Evicts idle ids in all shards, which share one memory budget, after the shard of `id` had none to evict. Returns the
+    /// error for the client, whose retry can use the freed memory.
     fn evict_in_all_partitions(&self, requester: Option<Requester<'_>>, id: &str) -> TxnError {
         let (full, mut has_progressed) = (&self.shards.outside.full, false);
         for cell in self.shards.all() {
             self.shards.housekeeping(&cell, |shard, step| has_progressed |= shard.release_for(requester, id, step));
         }
         let Some(Err(error)) = requester.map(|requester| requester.check(&full.budget, id)) else {
-            full.tell(id, &TxnError::TooManyIds);
+            full.log_rejection(id, &TxnError::TooManyIds);
             return TxnError::TooManyIds;
         };
         full.log_over_budget(id, &error);
         if error.is_over_share() && !has_progressed { TxnError::OverBudget(error) } else { TxnError::TooManyIds }
     }
 
-    /// EndTxn: the producer id and epoch of the next transaction. It is decided when this returns; the markers follow. `new_id` as in
-    /// [`init`](Transactions::init).
+    /// Handles EndTxn, and returns the producer id and epoch for the next transaction. On return, the decision is durable, but
+    /// the markers may not be written yet. `new_id` is awaited only if a new producer id is needed.
     pub async fn end(
         &self,
         id: &TransactionalId,
@@ -179,14 +183,14 @@ impl Transactions {
         self.with_fresh_id(id, new_id, |shard, fresh_id, step| shard.end(id, EndTxn { fresh_id, ..end }, step)).await
     }
 
-    /// A verb that may need a producer id that nobody had.
+    /// Runs an operation, and repeats it with the result of `new_id` if it needs a new producer id.
     async fn with_fresh_id<T: Send + 'static>(
         &self,
         id: &TransactionalId,
         new_id: impl Future<Output = Result<i64, impl Display>>,
-        verb: impl Fn(&mut Shard, Option<i64>, &mut Step<'_>) -> Result<T, TxnError>,
+        operation: impl Fn(&mut Shard, Option<i64>, &mut Step<'_>) -> Result<T, TxnError>,
     ) -> Result<T, TxnError> {
-        match write(&self.shards, id, |shard, step| verb(shard, None, step)).wait().await {
+        match write(&self.shards, id, |shard, step| operation(shard, None, step)).wait().await {
             Err(TxnError::NeedsProducerId) => {}
             result => return result,
         }
@@ -194,11 +198,11 @@ impl Transactions {
             tracing::warn!(%error, "cannot allocate a producer id for a transaction");
             TxnError::LoadInProgress
         })?;
-        write(&self.shards, id, |shard, step| verb(shard, Some(fresh), step)).wait().await
+        write(&self.shards, id, |shard, step| operation(shard, Some(fresh), step)).wait().await
     }
 
-    /// AddPartitionsToTxn and AddOffsetsToTxn. While the transaction before still ends, which takes a moment, the producer is
-    /// kept waiting for it: told to ask again, it would lose more time.
+    /// Handles AddPartitionsToTxn and AddOffsetsToTxn. While the id's previous transaction is completing, the broker retries
+    /// briefly, because a retry by the producer would take longer.
     pub(crate) fn add_partitions_to_txn(
         &self,
         id: &TransactionalId,
@@ -221,7 +225,7 @@ impl Transactions {
             first => Outcome::Later(Box::pin(async move {
                 let mut result = first.wait().await;
                 let mut backoff = BACKOFF;
-                while result == Err(TxnError::ConcurrentTransactions) && backoff.failures() < RETRIES {
+                while result == Err(TxnError::ConcurrentTransactions) && backoff.failures() < MAX_RETRIES {
                     tokio::time::sleep(backoff.next_pause(rand::random())).await;
                     result = add().wait().await;
                 }
@@ -230,7 +234,7 @@ impl Transactions {
         }
     }
 
-    /// Whether the producer's open transaction has these partitions: a verdict for each.
+    /// Checks that the producer's open transaction contains these partitions, and returns one result for each.
     pub(crate) fn verify_partitions(
         &self,
         id: &TransactionalId,
@@ -240,12 +244,12 @@ impl Transactions {
         self.shards.step(id, |shard, _| shard.verify_partitions(id, producer_id, epoch, partitions))
     }
 
-    /// DescribeTransactions, one of them; `None` if there is no such id.
+    /// The entry of one id for DescribeTransactions; `None` if the id does not exist.
     pub fn describe(&self, id: &TransactionalId) -> Outcome<Result<Option<Described>, TxnError>> {
         self.shards.step(id, |shard, _| Ok(shard.describe(id)))
     }
 
-    /// ListTransactions. An error if a partition is not loaded yet: the list would not be whole.
+    /// The entries for ListTransactions. Fails while a shard is loading, because the list would be incomplete.
     pub fn list(&self) -> Result<Vec<Listed>, TxnError> {
         let mut listed = Vec::new();
         self.shards.each(|shard| listed.extend(shard.list()))?;
@@ -256,10 +260,10 @@ impl Transactions {
 fn write<T: Send + 'static>(
     shards: &Shards<Shard>,
     id: &str,
-    verb: impl FnOnce(&mut Shard, &mut Step<'_>) -> Result<T, TxnError>,
+    operation: impl FnOnce(&mut Shard, &mut Step<'_>) -> Result<T, TxnError>,
 ) -> Outcome<Result<T, TxnError>> {
-    match shards.takes_writes(id) {
-        Ok(()) => shards.step(id, verb),
+    match shards.check_min_isr(id) {
+        Ok(()) => shards.step(id, operation),
         Err(error) => Outcome::Now(Err(error.into())),
     }
 }

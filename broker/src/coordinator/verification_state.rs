@@ -10,40 +10,40 @@ use jackdaw_storage::Ticket;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// What is asked of a coordinator.
+/// A transactional write that waits until the coordinator has verified or added its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Question {
-    /// Whose transaction.
+pub struct PendingWrite {
+    /// The transactional id of the write.
     pub transactional_id: Arc<str>,
-    /// Its producer.
+    /// The producer id of the write.
     pub producer_id: i64,
     /// The producer's epoch.
     pub producer_epoch: i16,
-    /// The partitions, each once.
+    /// The partitions of the write, without duplicates.
     pub partitions: Vec<TopicPartition>,
-    /// They are added if they do not belong to it yet, as producers expect whose epoch rises with every transaction. Else they
-    /// must have been added before.
+    /// Whether the coordinator adds the partitions to the transaction (KIP-890). Otherwise the producer must have added them.
     pub adds: bool,
 }
 
-/// A verdict on each partition of a question, in their order.
+/// One result for each partition of a [`PendingWrite`], in order.
 pub(crate) type Verdicts = Vec<Result<(), ResponseError>>;
 
 pub(crate) struct Waiting {
-    pub(crate) question: Question,
-    pub(crate) answer: oneshot::Sender<Verdicts>,
+    pub(crate) write: PendingWrite,
+    pub(crate) response: oneshot::Sender<Verdicts>,
 }
 
-/// The questions that are under way.
+/// This broker's state for the verification of transactional writes.
 #[derive(Default)]
 pub struct Verification {
     tickets: AtomicU64,
-    /// What waits for the request before it, by broker: there is an entry while one is asked.
+    /// The writes that wait for the next request to each coordinator. A coordinator has an entry while a request to it is in
+    /// flight.
     pub(crate) nodes: Mutex<HashMap<i32, Vec<Waiting>>>,
 }
 
 impl Verification {
-    /// A ticket that no question had before.
+    /// Returns a new, unique verification ticket.
     pub fn ticket(&self) -> Ticket {
         Ticket::new(self.tickets.fetch_add(1, Ordering::Relaxed) + 1)
     }

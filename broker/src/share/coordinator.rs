@@ -62,7 +62,7 @@ impl ShareStates {
         let is_read = matches!(command, Command::Read { .. });
         let name = coordinator_key(key);
         if command != Command::Summary
-            && let Err(error) = self.shards.takes_writes(&name)
+            && let Err(error) = self.shards.check_min_isr(&name)
         {
             return Outcome::Now(Err(error.into()));
         }

@@ -25,33 +25,33 @@ use crate::peer::Peer;
 use crate::spawn;
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_secs(1));
-/// What the leaders of other brokers' partitions understand.
+/// The version of WriteTxnMarkers between brokers, which every release serves.
 const VERSION: i16 = 1;
 
 impl Transactions {
-    /// Writes the markers of every transaction whose end is decided, until it is dropped.
+    /// Starts a task that sends the markers of each decided transaction. Runs until the future is dropped.
     pub async fn run_markers(self: Arc<Self>, broker: Arc<Broker>) {
         let Some(mut decided) = self.decided.lock().take() else { return };
         while let Some(decided) = decided.recv().await {
-            drop(tokio::spawn(spawn::job(end(self.shards.clone(), broker.clone(), decided))));
+            drop(tokio::spawn(spawn::job(send_markers(self.shards.clone(), broker.clone(), decided))));
         }
     }
 }
 
-async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, cell, until }: Decided) {
+async fn send_markers(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, cell, until }: Decided) {
     let mut backoff = BACKOFF;
-    // A marker cannot be taken back, so the decision must be where no failover loses it.
+    // A marker cannot be undone, so first wait until the decision is replicated and survives a failover.
     while let Err(error) = cell.when_durable(until, Ok::<_, Unserved>(())).wait().await {
         if error == Unserved::NotHere {
             return;
         }
         tokio::time::sleep(backoff.next_pause(rand::random())).await;
     }
-    let mut left = ending.partitions.clone();
+    let mut pending = ending.partitions.clone();
     let mut backoff = BACKOFF;
     loop {
         let Some(is_ending) = cell.is_ready_and(|shard| shard.is_ending(&ending)) else {
-            // The disk is slow. No other task would send these markers.
+            // A slow append holds the shard's lock. Keep waiting, because no other task would send these markers.
             tokio::time::sleep(backoff.next_pause(rand::random())).await;
             continue;
         };
@@ -63,13 +63,14 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
         let marker = Marker {
             producer_id: ending.producer_id,
             producer_epoch: ending.producer_epoch,
-            coordinator_epoch: cell.led_in(),
+            coordinator_epoch: cell.coordinator_epoch(),
             commit: ending.commit,
             transaction_version: ending.version.level() as i8,
         };
-        let (by_leader, mut ended) = by_leader(&broker.topics.image(), &left);
-        let told = by_leader.into_iter().map(|(leader, partitions)| tell(&broker, leader, marker, partitions));
-        for (partition, result) in join_all(told).await.into_iter().flatten() {
+        let (by_leader, mut ended) = by_leader(&broker.topics.image(), &pending);
+        let results =
+            by_leader.into_iter().map(|(leader, partitions)| send_to_leader(&broker, leader, marker, partitions));
+        for (partition, result) in join_all(results).await.into_iter().flatten() {
             match result {
                 Ok(()) => ended.push(partition),
                 Err(ResponseError::TransactionCoordinatorFenced) => {
@@ -91,45 +92,51 @@ async fn end(shards: Arc<Shards<Shard>>, broker: Arc<Broker>, Decided { ending, 
         }
         shards.housekeeping(&cell, |shard, step| shard.markers_written(&ending, &ended, step));
         ended.sort();
-        left.retain(|partition| ended.binary_search(partition).is_err());
-        if left.is_empty() {
+        pending.retain(|partition| ended.binary_search(partition).is_err());
+        if pending.is_empty() {
             return;
         }
         tokio::time::sleep(backoff.next_pause(rand::random())).await;
     }
 }
 
-/// The partitions by who leads them now, without those that have no leader; and those that are gone.
+/// Groups the partitions by their current leader, and omits those without a leader. Also returns the partitions that no longer
+/// exist.
 fn by_leader(
     image: &Image,
     partitions: &[TopicPartition],
 ) -> (BTreeMap<i32, Vec<TopicPartition>>, Vec<TopicPartition>) {
-    let (mut by_leader, mut gone) = (BTreeMap::<i32, Vec<_>>::new(), Vec::new());
+    let (mut by_leader, mut deleted) = (BTreeMap::<i32, Vec<_>>::new(), Vec::new());
     for partition in partitions {
         match leader_of(image, partition) {
             Some(leader) if leader >= 0 => by_leader.entry(leader).or_default().push(partition.clone()),
             Some(_) => {}
-            None => gone.push(partition.clone()),
+            None => deleted.push(partition.clone()),
         }
     }
-    (by_leader, gone)
+    (by_leader, deleted)
 }
 
-/// `None` of a partition that is gone.
+/// The partition's leader, which is negative if it has none; `None` if the partition does not exist.
 fn leader_of(image: &Image, TopicPartition { topic, partition }: &TopicPartition) -> Option<i32> {
     Some(image.topic(topic)?.partitions.get(usize::try_from(*partition).ok()?)?.leader)
 }
 
 type MarkerResults = Vec<(TopicPartition, Result<(), ResponseError>)>;
 
-/// Has one broker write a marker into partitions that it leads.
-async fn tell(broker: &Arc<Broker>, leader: i32, marker: Marker, partitions: Vec<TopicPartition>) -> MarkerResults {
+/// Sends a marker to `leader`, which may be this broker, and returns the result for each of its partitions.
+async fn send_to_leader(
+    broker: &Arc<Broker>,
+    leader: i32,
+    marker: Marker,
+    partitions: Vec<TopicPartition>,
+) -> MarkerResults {
     if leader == broker.node_id() {
         let results = write_markers(broker.clone(), marker, &partitions).await;
         return partitions.into_iter().zip(results).collect();
     }
-    match tell_elsewhere(broker, leader, marker, &partitions).await {
-        Some(told) => told,
+    match send_to_peer(broker, leader, marker, &partitions).await {
+        Some(results) => results,
         None => partitions.into_iter().map(|partition| (partition, Err(ResponseError::NetworkException))).collect(),
     }
 }
@@ -144,7 +151,7 @@ fn peer_for(broker: &Broker, leader: i32, partitions: &[TopicPartition]) -> Opti
     }
 }
 
-async fn tell_elsewhere(
+async fn send_to_peer(
     broker: &Arc<Broker>,
     leader: i32,
     marker: Marker,
@@ -158,17 +165,17 @@ async fn tell_elsewhere(
             .with_partition_indexes(topic.iter().map(|it| it.partition).collect())
     });
     let request = WriteTxnMarkersRequest::default().with_markers(vec![marker.to_request(topics.collect())]);
-    let within = Duration::from_millis(broker.config().request_timeout_ms);
+    let timeout = Duration::from_millis(broker.config().request_timeout_ms);
     let leads_all = |image: &Image| partitions.iter().all(|partition| leader_of(image, partition) == Some(leader));
-    let answer = match broker.topics.call_while(leads_all, peer.call(&request, VERSION, within)).await? {
-        Ok(answer) => answer,
+    let response = match broker.topics.call_while(leads_all, peer.call(&request, VERSION, timeout)).await? {
+        Ok(response) => response,
         Err(error) => {
             tracing::debug!(leader, %error, "cannot send transaction markers to a broker");
             return None;
         }
     };
-    let topics = answer.markers.into_iter().flat_map(|marker| marker.topics);
-    let told = topics.flat_map(|topic| {
+    let topics = response.markers.into_iter().flat_map(|marker| marker.topics);
+    let results = topics.flat_map(|topic| {
         let name: Arc<str> = topic.name.as_str().into();
         let result = |code| ResponseError::try_from_code(code).map_or(Ok(()), Err);
         topic
@@ -176,7 +183,7 @@ async fn tell_elsewhere(
             .into_iter()
             .map(move |it| (TopicPartition::new(name.clone(), it.partition_index), result(it.error_code)))
     });
-    Some(told.collect())
+    Some(results.collect())
 }
 
 #[cfg(test)]

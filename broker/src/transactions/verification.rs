@@ -26,66 +26,66 @@ use jackdaw_protocol::placement::partition_for;
 use tokio::sync::oneshot;
 
 use crate::broker::Broker;
-use crate::coordinator::verification_state::{Question, Verdicts, Waiting};
+use crate::coordinator::verification_state::{PendingWrite, Verdicts, Waiting};
 use crate::errors;
 use crate::spawn;
 
-/// The version of AddPartitionsToTxn between brokers: it knows all error codes.
+/// The version of AddPartitionsToTxn between brokers. It supports all error codes.
 const VERSION: i16 = 5;
 
-/// Sends the request to the transaction's coordinator, which may be this broker.
+/// Verifies a write with its transaction's coordinator, which may be this broker.
 ///
 /// A request that adds partitions is retried briefly while the previous transaction completes. One that only verifies is
 /// not: its producer keeps its epoch and writes only after AddPartitionsToTxn has succeeded, so the write belongs to the
 /// transaction that is ending, and a retry could admit it to the next one.
-pub(crate) async fn ask(broker: &Arc<Broker>, question: &Question) -> Verdicts {
-    if !question.adds {
-        return ask_once(broker, question).await;
+pub(crate) async fn verify(broker: &Arc<Broker>, write: &PendingWrite) -> Verdicts {
+    if !write.adds {
+        return verify_once(broker, write).await;
     }
-    let patience = Patience::of(&broker.config());
-    let begun = broker.clock.monotonic();
+    let policy = RetryPolicy::of(&broker.config());
+    let started_at = broker.clock.monotonic();
     loop {
-        let verdicts = ask_once(broker, question).await;
+        let verdicts = verify_once(broker, write).await;
         let is_busy = verdicts.contains(&Err(ResponseError::ConcurrentTransactions));
-        match patience.pause_after(broker.clock.monotonic() - begun) {
+        match policy.pause_after(broker.clock.monotonic() - started_at) {
             Some(pause) if is_busy => tokio::time::sleep(pause).await,
             _ => return verdicts,
         }
     }
 }
 
-/// How long a busy coordinator is asked again, and how often.
-struct Patience {
+/// The backoff and the time limit for retries while the coordinator returns CONCURRENT_TRANSACTIONS.
+struct RetryPolicy {
     pause: Duration,
-    at_most: Duration,
+    max_duration: Duration,
 }
 
-impl Patience {
-    fn of(config: &Config) -> Patience {
+impl RetryPolicy {
+    fn of(config: &Config) -> RetryPolicy {
         let ms = |name| Duration::from_millis(config.get(name).and_then(|ms| ms.parse().ok()).unwrap_or(0));
-        Patience {
+        RetryPolicy {
             pause: ms("add.partitions.to.txn.retry.backoff.ms"),
-            at_most: ms("add.partitions.to.txn.retry.backoff.max.ms"),
+            max_duration: ms("add.partitions.to.txn.retry.backoff.max.ms"),
         }
     }
 
-    /// The pause until the next question, after so long; none if that was enough.
-    fn pause_after(&self, asked_for: Duration) -> Option<Duration> {
-        (asked_for < self.at_most).then_some(self.pause)
+    /// The pause before the next retry; `None` if `elapsed` has reached the time limit.
+    fn pause_after(&self, elapsed: Duration) -> Option<Duration> {
+        (elapsed < self.max_duration).then_some(self.pause)
     }
 }
 
-async fn ask_once(broker: &Arc<Broker>, question: &Question) -> Verdicts {
-    let refused = |error| vec![Err(error); question.partitions.len()];
-    let leader = coordinator_of(&broker.topics.image(), &question.transactional_id);
+async fn verify_once(broker: &Arc<Broker>, write: &PendingWrite) -> Verdicts {
+    let rejected = |error| vec![Err(error); write.partitions.len()];
+    let leader = coordinator_of(&broker.topics.image(), &write.transactional_id);
     if leader == PartitionImage::NO_LEADER {
-        return refused(ResponseError::CoordinatorNotAvailable);
+        return rejected(ResponseError::CoordinatorNotAvailable);
     }
     if leader == broker.node_id() {
-        return ask_here(broker, question).await;
+        return verify_locally(broker, write).await;
     }
-    let (answer, coming) = oneshot::channel();
-    let waiting = Waiting { question: question.clone(), answer };
+    let (response, receiver) = oneshot::channel();
+    let waiting = Waiting { write: write.clone(), response };
     let is_first = {
         let mut nodes = broker.verification.nodes.lock();
         let is_first = !nodes.contains_key(&leader);
@@ -93,12 +93,12 @@ async fn ask_once(broker: &Arc<Broker>, question: &Question) -> Verdicts {
         is_first
     };
     if is_first {
-        drop(spawn::task(ask_node(broker.clone(), leader)));
+        drop(spawn::task(send_queued(broker.clone(), leader)));
     }
-    coming.await.unwrap_or_else(|_| refused(ResponseError::NetworkException))
+    receiver.await.unwrap_or_else(|_| rejected(ResponseError::NetworkException))
 }
 
-/// The broker that coordinates a transaction by the metadata, or [`PartitionImage::NO_LEADER`].
+/// The broker that coordinates a transactional id according to `image`, or [`PartitionImage::NO_LEADER`].
 fn coordinator_of(image: &Image, transactional_id: &str) -> i32 {
     let partition = image.topic(TRANSACTION_STATE).and_then(|topic| {
         let index = partition_for(transactional_id, topic.partitions.len());
@@ -107,46 +107,47 @@ fn coordinator_of(image: &Image, transactional_id: &str) -> i32 {
     partition.map_or(PartitionImage::NO_LEADER, |partition| partition.leader)
 }
 
-/// The coordinator is this broker.
-async fn ask_here(broker: &Arc<Broker>, question: &Question) -> Verdicts {
-    let Question { transactional_id, producer_id, producer_epoch, partitions, adds } = question;
+/// Verifies a write whose coordinator is this broker, without a network request.
+async fn verify_locally(broker: &Arc<Broker>, write: &PendingWrite) -> Verdicts {
+    let PendingWrite { transactional_id, producer_id, producer_epoch, partitions, adds } = write;
     let version = if *adds { TxnVersion::V2 } else { TxnVersion::V0 };
     let producer = (*producer_id, *producer_epoch);
     let (image, transactions) = (broker.topics.image(), &broker.transactions);
-    let asked =
+    let outcome =
         transactions.add_or_verify_partitions(&image, transactional_id, producer, partitions.clone(), version, !*adds);
-    asked.wait().await.into_iter().map(|added| added.map_err(|why| errors::not_added(&why))).collect()
+    outcome.wait().await.into_iter().map(|added| added.map_err(|error| errors::not_added(&error))).collect()
 }
 
-/// Sends what waits for one broker until nothing does.
-async fn ask_node(broker: Arc<Broker>, node: i32) {
+/// Sends the queued verifications for one coordinator in batches, until its queue is empty.
+async fn send_queued(broker: Arc<Broker>, node: i32) {
     loop {
-        let asked = {
+        let queued = {
             let mut nodes = broker.verification.nodes.lock();
-            let asked = nodes.get_mut(&node).map(take_distinct).unwrap_or_default();
-            if asked.is_empty() {
+            let queued = nodes.get_mut(&node).map(take_distinct).unwrap_or_default();
+            if queued.is_empty() {
                 nodes.remove(&node);
                 return;
             }
-            asked
+            queued
         };
-        let questions: Vec<&Question> = asked.iter().map(|waiting| &waiting.question).collect();
-        let verdicts = match call(&broker, node, &questions).await {
-            Ok(response) => read(response, &questions),
-            Err(error) => questions.iter().map(|question| vec![Err(error); question.partitions.len()]).collect(),
+        let writes: Vec<&PendingWrite> = queued.iter().map(|waiting| &waiting.write).collect();
+        let verdicts = match call(&broker, node, &writes).await {
+            Ok(response) => read(response, &writes),
+            Err(error) => writes.iter().map(|write| vec![Err(error); write.partitions.len()]).collect(),
         };
-        for (waiting, verdicts) in asked.into_iter().zip(verdicts) {
-            // Nobody listens if the broker stops.
-            let _ = waiting.answer.send(verdicts);
+        for (waiting, verdicts) in queued.into_iter().zip(verdicts) {
+            // The send fails only if the waiting request was dropped, as during shutdown.
+            let _ = waiting.response.send(verdicts);
         }
     }
 }
 
-/// A request names each transactional id once: a second question for one waits for the next.
+/// Takes the writes for the next request from the queue. A request can contain each transactional id only once, so further
+/// writes of an id stay queued.
 fn take_distinct(queue: &mut Vec<Waiting>) -> Vec<Waiting> {
     let mut ids = HashSet::new();
     let (now, later) =
-        std::mem::take(queue).into_iter().partition(|asked| ids.insert(asked.question.transactional_id.clone()));
+        std::mem::take(queue).into_iter().partition(|queued| ids.insert(queued.write.transactional_id.clone()));
     *queue = later;
     now
 }
@@ -154,51 +155,51 @@ fn take_distinct(queue: &mut Vec<Waiting>) -> Vec<Waiting> {
 async fn call(
     broker: &Arc<Broker>,
     node: i32,
-    questions: &[&Question],
+    writes: &[&PendingWrite],
 ) -> Result<AddPartitionsToTxnResponse, ResponseError> {
     let peer = broker.channel.broker(&broker.topics.image(), node).ok_or(ResponseError::CoordinatorNotAvailable)?;
-    let within = Duration::from_millis(broker.config().request_timeout_ms);
+    let timeout = Duration::from_millis(broker.config().request_timeout_ms);
     let coordinates_all =
-        |image: &Image| questions.iter().all(|question| coordinator_of(image, &question.transactional_id) == node);
-    let request = request(questions);
-    let answer = broker.topics.call_while(coordinates_all, peer.call(&request, VERSION, within)).await;
-    let response = answer.ok_or(ResponseError::NotCoordinator)?.map_err(|error| {
+        |image: &Image| writes.iter().all(|write| coordinator_of(image, &write.transactional_id) == node);
+    let request = request(writes);
+    let response = broker.topics.call_while(coordinates_all, peer.call(&request, VERSION, timeout)).await;
+    let response = response.ok_or(ResponseError::NotCoordinator)?.map_err(|error| {
         tracing::debug!(node, %error, "cannot reach a transaction coordinator to verify partitions");
         ResponseError::NetworkException
     })?;
     match ResponseError::try_from_code(response.error_code) {
         None => Ok(response),
-        // A client is not told that one broker may not ask another.
+        // This broker lacks a permission, not the client, so the client must not get an authorization error.
         Some(ResponseError::ClusterAuthorizationFailed) => Err(ResponseError::InvalidTxnState),
         Some(error) => Err(error),
     }
 }
 
-fn request(questions: &[&Question]) -> AddPartitionsToTxnRequest {
-    let transactions = questions.iter().map(|question| {
+fn request(writes: &[&PendingWrite]) -> AddPartitionsToTxnRequest {
+    let transactions = writes.iter().map(|write| {
         let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-        question.partitions.iter().for_each(|it| by_topic.entry(&it.topic).or_default().push(it.partition));
+        write.partitions.iter().for_each(|it| by_topic.entry(&it.topic).or_default().push(it.partition));
         let topics = by_topic.into_iter().map(|(name, indexes)| {
             let name = TopicName(StrBytes::from_string(name.to_owned()));
             AddPartitionsToTxnTopic::default().with_name(name).with_partitions(indexes)
         });
         AddPartitionsToTxnTransaction::default()
-            .with_transactional_id(TransactionalId(StrBytes::from_string(question.transactional_id.to_string())))
-            .with_producer_id(ProducerId(question.producer_id))
-            .with_producer_epoch(question.producer_epoch)
-            .with_verify_only(!question.adds)
+            .with_transactional_id(TransactionalId(StrBytes::from_string(write.transactional_id.to_string())))
+            .with_producer_id(ProducerId(write.producer_id))
+            .with_producer_epoch(write.producer_epoch)
+            .with_verify_only(!write.adds)
             .with_topics(topics.collect())
     });
     AddPartitionsToTxnRequest::default().with_transactions(transactions.collect())
 }
 
-/// The verdicts of an answer; a partition that it does not name is not confirmed.
-fn read(response: AddPartitionsToTxnResponse, questions: &[&Question]) -> Vec<Verdicts> {
+/// Extracts the verdicts for each write from a response. A partition that the response omits gets a retriable error.
+fn read(response: AddPartitionsToTxnResponse, writes: &[&PendingWrite]) -> Vec<Verdicts> {
     let results = response.results_by_transaction;
     let by_id: HashMap<&str, &AddPartitionsToTxnResult> =
         results.iter().map(|result| (result.transactional_id.as_str(), result)).collect();
-    let verdicts = questions.iter().map(|question| {
-        let topics = by_id.get(&*question.transactional_id).map_or(&[][..], |result| &result.topic_results[..]);
+    let verdicts = writes.iter().map(|write| {
+        let topics = by_id.get(&*write.transactional_id).map_or(&[][..], |result| &result.topic_results[..]);
         let codes: HashMap<(&str, i32), i16> = topics
             .iter()
             .flat_map(|topic| topic.results_by_partition.iter().map(|partition| (topic.name.as_str(), partition)))
@@ -208,7 +209,7 @@ fn read(response: AddPartitionsToTxnResponse, questions: &[&Question]) -> Vec<Ve
             Some(code) => ResponseError::try_from_code(*code).map_or(Ok(()), Err),
             None => Err(ResponseError::NetworkException),
         };
-        question.partitions.iter().map(verdict).collect()
+        write.partitions.iter().map(verdict).collect()
     });
     verdicts.collect()
 }

@@ -17,39 +17,40 @@ use crate::coordinator::outcome::Outcome;
 use crate::errors;
 use crate::partition::Records;
 
-/// From this `transaction.version` on, the producer's epoch rises with every end.
-const EPOCH_RISES_SINCE: i8 = 2;
+/// From this `transaction.version` on, every commit or abort bumps the producer epoch.
+const EPOCH_BUMP_SINCE: i8 = 2;
 
-/// The end of a transaction, as it is written into each of its partitions.
+/// The commit or abort marker that is written to each partition of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Marker {
-    /// Whose transaction.
+    /// The producer id of the transaction.
     pub producer_id: i64,
-    /// Its epoch, after the end if that raised it.
+    /// The producer epoch. If the commit or abort has bumped it, this is the new epoch.
     pub producer_epoch: i16,
-    /// Leader epoch of the coordinator's partition: markers of an older one are refused.
+    /// The leader epoch of the coordinator's partition. A partition rejects markers with an older coordinator epoch.
     pub coordinator_epoch: i32,
-    /// Commit or abort.
+    /// True for a commit marker, false for an abort marker.
     pub commit: bool,
-    /// The `transaction.version` that the producer speaks. From 2 on every end raises its epoch, so that a marker that comes
-    /// late ends no later transaction (KIP-890); 0 where it is not known.
+    /// The producer's transaction protocol version, or 0 if it is unknown. From version 2 on, a marker must have a higher epoch
+    /// than the open transaction, so a delayed marker cannot end a later transaction (KIP-890).
     pub transaction_version: i8,
 }
 
 impl Marker {
-    pub(crate) fn read(asked: &WritableTxnMarker) -> Marker {
-        // Jackdaw's coordinators send version 1 of the request, which every release serves, with a tagged field.
+    pub(crate) fn read(requested: &WritableTxnMarker) -> Marker {
+        // Jackdaw's coordinators send version 1 of the request, which every release serves, with the transaction version in a
+        // tagged field.
         Marker {
-            producer_id: asked.producer_id.0,
-            producer_epoch: asked.producer_epoch,
-            coordinator_epoch: asked.coordinator_epoch,
-            commit: asked.transaction_result,
-            transaction_version: asked.field(fields::TRANSACTION_VERSION).unwrap_or(asked.transaction_version),
+            producer_id: requested.producer_id.0,
+            producer_epoch: requested.producer_epoch,
+            coordinator_epoch: requested.coordinator_epoch,
+            commit: requested.transaction_result,
+            transaction_version: requested.field(fields::TRANSACTION_VERSION).unwrap_or(requested.transaction_version),
         }
     }
 
-    /// As the log has it.
-    fn checked(&self) -> Result<EndTransactionMarker, ResponseError> {
+    /// Checks the producer id and epoch, and converts the marker to the control record that the log stores.
+    fn validate(&self) -> Result<EndTransactionMarker, ResponseError> {
         let Marker { producer_id, producer_epoch, coordinator_epoch, commit, .. } = *self;
         if producer_id < 0 || producer_epoch < 0 {
             return Err(ResponseError::InvalidRequest);
@@ -57,7 +58,7 @@ impl Marker {
         Ok(EndTransactionMarker { committed: commit, producer_id, producer_epoch, coordinator_epoch })
     }
 
-    /// The same for the leaders on another broker.
+    /// Converts the marker to an entry of a WriteTxnMarkers request for these partitions.
     pub(crate) fn to_request(&self, topics: Vec<WritableTxnMarkerTopic>) -> WritableTxnMarker {
         WritableTxnMarker::default()
             .with_producer_id(ProducerId(self.producer_id))
@@ -69,31 +70,33 @@ impl Marker {
     }
 }
 
-/// Writes a marker into partitions that this broker leads; one result for each, in their order.
+/// Writes a marker to partitions that this broker leads, and returns one result for each, in order.
 ///
-/// The markers are in the logs when this returns; the future is done when they are durable and replicated, or after
-/// `request.timeout.ms`. All errors but `InvalidProducerEpoch` and `TransactionCoordinatorFenced` mean: try again.
+/// The markers are appended before this function returns. The future completes when they are durable and replicated, or after
+/// `request.timeout.ms`. The coordinator retries after all errors except `InvalidProducerEpoch` and
+/// `TransactionCoordinatorFenced`.
 pub(crate) fn write_markers(
     broker: Arc<Broker>,
     marker: Marker,
     partitions: &[TopicPartition],
 ) -> impl Future<Output = Vec<Result<(), ResponseError>>> + Send + use<> {
-    let check = if marker.transaction_version >= EPOCH_RISES_SINCE { TxnCheck::EarlierEpoch } else { TxnCheck::None };
-    let write = |place: &TopicPartition| {
-        let (topic, index) = (&place.topic, place.partition);
-        let marker = marker.checked()?;
+    let check = if marker.transaction_version >= EPOCH_BUMP_SINCE { TxnCheck::EarlierEpoch } else { TxnCheck::None };
+    let write = |partition: &TopicPartition| {
+        let (topic, index) = (&partition.topic, partition.partition);
+        let marker = marker.validate()?;
         if **topic == *CONSUMER_OFFSETS {
-            // Their coordinator ends the transaction in its memory and in the log at once.
+            // The group coordinator writes this marker, because it must also apply or discard the pending offsets in its
+            // memory.
             return Ok(broker
                 .groups
                 .end_transaction(index, marker, check)
-                .map(|ended| ended.map_err(|error| for_groups(&error))));
+                .map(|ended| ended.map_err(|error| group_error(&error))));
         }
         write_one(&broker, marker, check, topic, index)
     };
-    let write = |place| write(place).unwrap_or_else(|error| Outcome::Now(Err(error)));
+    let write = |partition| write(partition).unwrap_or_else(|error| Outcome::Now(Err(error)));
     let begun: Vec<_> = partitions.iter().map(write).collect();
-    // It runs from now on, not from when it is this answer's turn on its connection.
+    // The timeout starts now, not when the connection has sent its earlier responses and polls this one.
     let deadline = tokio::time::sleep(Duration::from_millis(broker.config().request_timeout_ms));
     async move {
         tokio::pin!(deadline);
@@ -109,9 +112,9 @@ pub(crate) fn write_markers(
     }
 }
 
-/// Why a group coordinator did not take a marker. The sender of markers knows leaders only: one that is not ready is none
-/// yet.
-fn for_groups(error: &TransactionalError) -> ResponseError {
+/// Maps a group coordinator's error for a marker. The sender treats that coordinator as a partition leader, so one that is not
+/// ready returns NOT_LEADER_OR_FOLLOWER.
+fn group_error(error: &TransactionalError) -> ResponseError {
     match error {
         TransactionalError::Append(error) => errors::append(error).error,
         TransactionalError::Transaction(error) => *error,
@@ -134,7 +137,8 @@ fn write_one(
     let partition = broker.topics.find(topic, index).map_err(errors::find)?;
     partition.check_leader(-1).map_err(|error| errors::not_served(&error))?;
     if partition.mirror().is_read_only() {
-        // It would take an offset of the source's. The transaction could not write here, so there is nothing to end.
+        // A marker would use an offset that belongs to the mirror's source. No transaction can write to a read-only mirror
+        // topic, so none has to be ended.
         return Ok(Outcome::Now(Ok(())));
     }
     if !partition.has_min_isr() {
@@ -144,7 +148,8 @@ fn write_one(
     let batch = Batch::check(marker.to_batch(now_ms)).map_err(|error| errors::batch(&error).error)?;
     let mut results = Vec::with_capacity(1);
     let records = Records::new(std::slice::from_ref(&batch), Origin::Coordinator, check);
-    // A marker is never queued: its retry could overtake it, and it would then end the producer's next transaction.
+    // A marker is never left in the queue of a slow disk. The coordinator's retry could overtake it there, and the queued
+    // marker would then end the producer's next transaction.
     let epoch = partition
         .try_append(records, None, now_ms, &mut results)
         .or_else(|| {

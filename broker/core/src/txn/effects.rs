@@ -1,43 +1,44 @@
-//! What a step of the machine asks the outside to do, as data.
+//! The output of a state machine operation: the records to append, the timers to set, and the markers to send.
 
 use super::records::Record;
 use super::{Partitions, TransactionalId, TxnVersion};
 
-/// What a step asks for. Order within each list matters.
+/// The IO that the caller must perform after an operation. Each list must be processed in order.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Effects {
-    /// To be appended to the shard's partition, in this order. They are applied to memory already.
+    /// The records to append to the shard's partition. The shard has already applied them to its memory.
     pub records: Vec<Record>,
-    /// Timers to set, move or cancel; there is one for each id.
+    /// Changes of the transaction timeout timers. Each transactional id has at most one timer.
     pub timers: Vec<TimerChange>,
-    /// Markers to be sent once everything appended so far is durable and replicated.
+    /// The transactions whose markers must be sent, once the records appended so far are durable and replicated.
     pub endings: Vec<Ending>,
 }
 
 /// Sets the timer of a transactional id (replacing the one it has), or cancels it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimerChange {
-    /// Whose.
+    /// The transactional id that this timer belongs to.
     pub key: TransactionalId,
-    /// From now, in milliseconds; `None` cancels.
+    /// The delay until the timer fires, in milliseconds; `None` cancels the timer.
     pub after_ms: Option<u64>,
 }
 
-/// A transaction whose end is decided: each of its partitions gets this marker.
+/// A transaction that is decided to commit or abort, with the marker that each of its partitions must get.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ending {
-    /// Whose it is.
+    /// The transactional id of the transaction.
     pub id: TransactionalId,
     /// The marker's producer id.
     pub producer_id: i64,
-    /// The marker's epoch.
+    /// The marker's producer epoch.
     pub producer_epoch: i16,
-    /// The marker commits; otherwise it aborts.
+    /// True for a commit marker, false for an abort marker.
     pub commit: bool,
-    /// Where markers are missing.
+    /// The partitions that still need the marker.
     pub partitions: Partitions,
-    /// What its producer speaks.
+    /// The version of the transaction protocol that the producer uses.
     pub version: TxnVersion,
-    /// Tells it from other transactions of the same epoch, so that a late word about an earlier one does not count.
+    /// Distinguishes this transaction from others with the same producer epoch, so that a late marker result of an earlier
+    /// transaction cannot complete it.
     pub number: i64,
 }

@@ -5,11 +5,11 @@
 //! value 0  producer id: int64, epoch: int16, timeout: int32, state: int8, partitions: [topic: string, [int32]] or null,
 //!          updated: int64, started: int64
 //! value 1  the same in the flexible form, with tagged fields: 0 previous producer id, 1 next producer id,
-//!          2 the version of transactions that the client speaks
+//!          2 the client's transaction protocol version
 //! ```
 //!
-//! Both value versions are read; `transaction.version` says which one is written: 0 while it is 0, else 1. A null value is
-//! a tombstone.
+//! Both value versions can be read. Version 0 is written while `transaction.version` is 0, and version 1 otherwise. A null
+//! value is a tombstone.
 
 use std::sync::Arc;
 
@@ -25,66 +25,67 @@ const PREVIOUS_PRODUCER_ID_TAG: u32 = 0;
 const NEXT_PRODUCER_ID_TAG: u32 = 1;
 const CLIENT_VERSION_TAG: u32 = 2;
 
-/// The id of no producer.
+/// The value of a producer id field that is not set.
 pub const NO_PRODUCER_ID: i64 = -1;
-/// The start of no transaction.
+/// The start time of an id that has not begun a transaction.
 pub const NO_TIME: i64 = -1;
 
-/// A transactional id as it is now, or its end.
+/// A record of `__transaction_state`: the current state of a transactional id, or its tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     /// The transactional id.
     pub id: TransactionalId,
-    /// `None`: the id is forgotten.
+    /// The id's state; `None` is a tombstone, which removes the id.
     pub value: Option<TransactionValue>,
 }
 
-/// What is known of a transactional id.
+/// The stored state of a transactional id (Kafka's `TransactionLogValue`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionValue {
-    /// The producer id in use; markers carry it.
+    /// The current producer id, which the transaction's markers carry.
     pub producer_id: i64,
-    /// The producer id before the last change; [`NO_PRODUCER_ID`] if that is unknown.
+    /// The producer id before the last state change; [`NO_PRODUCER_ID`] if it is unknown.
     pub previous_producer_id: i64,
-    /// While a transaction ends that used up the epochs of its producer id: the id that comes after it.
+    /// The producer id that replaces `producer_id` when the transaction completes, because its epochs are exhausted; otherwise
+    /// [`NO_PRODUCER_ID`].
     pub next_producer_id: i64,
-    /// The epoch in use; markers carry it.
+    /// The current producer epoch, which the transaction's markers carry.
     pub producer_epoch: i16,
-    /// After this time an open transaction is aborted.
+    /// The transaction timeout: the coordinator aborts a transaction that is open for longer.
     pub timeout_ms: i32,
-    /// Where the transaction is.
+    /// The state of the id's current or last transaction.
     pub state: State,
-    /// Which partitions it wrote to, sorted.
+    /// The partitions of the transaction, sorted.
     pub partitions: Partitions,
-    /// When the record was written, milliseconds since the epoch.
+    /// The time of the last state change, in Unix milliseconds.
     pub updated_ms: i64,
-    /// When the transaction began; [`NO_TIME`] if there was none yet.
+    /// The start time of the current or last transaction, in Unix milliseconds; [`NO_TIME`] if the producer has not begun one.
     pub started_ms: i64,
-    /// What the client spoke that brought the transaction here.
+    /// The transaction protocol version of the request that last added partitions or ended the transaction.
     pub client_version: TxnVersion,
-    /// The record has the flexible form.
+    /// Whether the record is encoded as value version 1, with tagged fields.
     pub is_flexible: bool,
 }
 
-/// Where a transaction is.
+/// The state of a transactional id's current or last transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum State {
-    /// A producer has the id, and has not begun.
+    /// A producer has initialized the id, and has not begun a transaction.
     Empty,
-    /// It is open.
+    /// The transaction is open.
     Ongoing,
-    /// It is decided that it commits; markers are on their way.
+    /// The transaction is decided to commit, and its markers are being written.
     PrepareCommit,
-    /// It is decided that it aborts; markers are on their way.
+    /// The transaction is decided to abort, and its markers are being written.
     PrepareAbort,
-    /// All its partitions have their commit marker.
+    /// All partitions of the transaction have their commit marker.
     CompleteCommit,
-    /// All its partitions have their abort marker.
+    /// All partitions of the transaction have their abort marker.
     CompleteAbort,
 }
 
 impl State {
-    /// All of them.
+    /// Every transaction state.
     pub const ALL: [State; 6] = [
         State::Empty,
         State::Ongoing,
@@ -94,7 +95,7 @@ impl State {
         State::CompleteAbort,
     ];
 
-    /// Kafka's name for it.
+    /// The name of the state in ListTransactions and DescribeTransactions.
     pub fn name(self) -> &'static str {
         match self {
             State::Empty => "Empty",
@@ -118,16 +119,16 @@ impl State {
     }
 }
 
-/// Why stored bytes are no record of `__transaction_state`.
+/// Why a stored record of `__transaction_state` cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    /// A field cannot be read.
+    /// A field of the record is truncated or malformed.
     #[error(transparent)]
     Wire(#[from] WireError),
-    /// A version that this broker does not know.
+    /// The value has a version that this broker does not know.
     #[error("TransactionLogValue version {0} is unknown")]
     UnknownVersion(i16),
-    /// Kafka has no such state, or never writes it.
+    /// The value has a state code that Kafka does not define or never stores.
     #[error("invalid stored transaction state {0}")]
     UnknownState(i8),
 }
@@ -138,7 +139,7 @@ impl Record {
         &self.id
     }
 
-    /// The record's key.
+    /// Encodes the record's key.
     pub fn key(&self) -> Vec<u8> {
         let mut out = Writer::new(false);
         out.i16(KEY_VERSION);
@@ -146,12 +147,12 @@ impl Record {
         out.finish()
     }
 
-    /// The record's value; `None` is a tombstone.
+    /// Encodes the record's value; `None` is a tombstone.
     pub fn value(&self) -> Option<Vec<u8>> {
         self.value.as_ref().map(TransactionValue::encode)
     }
 
-    /// Reads a record. `Ok(None)` for a key of a kind that this broker does not serve.
+    /// Decodes a record. Returns `Ok(None)` if its key has a type that this broker does not know.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Record>, RecordError> {
         let mut input = Reader::new(key);
         if input.i16("key version")? != KEY_VERSION {
@@ -163,7 +164,7 @@ impl Record {
 }
 
 impl TransactionValue {
-    /// At least as many bytes as its record takes, key included.
+    /// An upper bound of the encoded size of this value and its key, in bytes.
     pub(super) fn record_len(&self, id: &str) -> usize {
         let topics = self.partitions.chunk_by(|a, b| a.topic == b.topic);
         let topics: usize = topics.map(|topic| 12 + topic[0].topic.len() + 4 * topic.len()).sum();
@@ -249,7 +250,7 @@ impl TransactionValue {
     }
 }
 
-/// Of at most eight bytes.
+/// Decodes a signed big-endian integer of at most eight bytes.
 fn int(bytes: &[u8]) -> i64 {
     bytes.iter().fold(if bytes.first().is_some_and(|first| first & 0x80 != 0) { -1 } else { 0 }, |value, byte| {
         value << 8 | i64::from(*byte)
@@ -257,10 +258,10 @@ fn int(bytes: &[u8]) -> i64 {
 }
 
 fn decode_partitions(input: &mut Reader) -> Result<Partitions, WireError> {
-    /// An empty name, no partitions.
-    const LEAST: usize = 2;
+    /// The smallest encoding of a topic: an empty name and no partitions.
+    const MIN_TOPIC_BYTES: usize = 2;
     let mut partitions = Vec::new();
-    for _ in 0..input.count(LEAST, "topics")?.unwrap_or(0) {
+    for _ in 0..input.count(MIN_TOPIC_BYTES, "topics")?.unwrap_or(0) {
         let topic: Arc<str> = input.string("topic")?;
         let count = input.count(4, "partitions")?.unwrap_or(0);
         partitions.reserve(count);

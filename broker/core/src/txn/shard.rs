@@ -1,4 +1,4 @@
-//! The transactional ids of one `__transaction_state` partition: the door to the machine.
+//! The transactional ids of one `__transaction_state` partition, and the entry point for all operations on them.
 
 mod eviction;
 
@@ -17,73 +17,73 @@ pub use eviction::Requester;
 /// The maximum length of a transactional id in bytes, because its stored length has 16 bits.
 const MAX_ID_BYTES: usize = i16::MAX as usize;
 
-/// The transactional ids of one partition, in memory.
+/// The in-memory state of the transactional ids in one partition of `__transaction_state`.
 ///
-/// Verbs change the shard at once and write into [`Step::effects`] what has to be stored, marked and timed; also a refused
-/// verb may: an InitProducerId over an open transaction aborts it and answers `ConcurrentTransactions`. Loading is
-/// [`apply`](Shard::apply) for each record and then [`resume`](Shard::resume).
+/// An operation changes the shard immediately, and adds the resulting records, markers and timers to [`Step::effects`]. A
+/// rejected operation can have effects too: InitProducerId aborts an open transaction and returns `ConcurrentTransactions`. To
+/// load a shard, call [`apply`](Shard::apply) for each record and then [`resume`](Shard::resume).
 #[derive(Debug, Default)]
 pub struct Shard {
     ids: BTreeMap<TransactionalId, Entry>,
-    /// The ids of each principal, in the order of eviction.
+    /// The eviction queue of each principal.
     queues: BTreeMap<Arc<str>, Queue>,
-    /// For each principal, the last id without an owner that it has checked for adoption.
+    /// The position up to which each principal has scanned the ids without an owner, to adopt them (see `eviction`).
     adoption_cursors: BTreeMap<Arc<str>, (i64, TransactionalId)>,
     account: Account,
-    /// The log's end, or less: each record of a step counts it up. So it never repeats, not even in a shard that is loaded
-    /// again.
+    /// A counter that starts at the log end offset and increases with each written record. So a shard that is reloaded does not
+    /// reuse the numbers of earlier transactions.
     sequence: i64,
-    /// See [`Shard::depends_on`]; for ids that are not there any more.
+    /// The offset that [`Shard::depends_on`] returns for ids that do not exist: the end offset of the last tombstone.
     removed_written_to: i64,
 }
 
 #[derive(Debug)]
 struct Entry {
     transaction: Transaction,
-    /// [`Ending::number`] of the end that is decided.
+    /// The [`Ending::number`] of the transaction, while its markers are pending.
     number: i64,
-    /// The end offset of its last record.
+    /// The offset after the id's last record in the log.
     written_to: i64,
-    /// Its position in its principal's queue: a time at which it was in use.
+    /// The id's sort key in its principal's eviction queue: a time at which it was in use, which may be before its last use.
     queued_ms: i64,
-    /// What it is charged with in the shard's account.
+    /// The memory that is charged to the shard's account for this id.
     charged: Usage,
-    /// The principal that initialized it last. The log does not store it.
+    /// The principal that last initialized the id. The log does not store it, so a loaded id has none.
     owner: Option<Owner>,
 }
 
 /// A transactional id in ListTransactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
-    /// The id.
+    /// The transactional id.
     pub id: TransactionalId,
-    /// Who has it.
+    /// The producer id that owns the transactional id.
     pub producer_id: i64,
-    /// Where its transaction is.
+    /// The state of the current or last transaction.
     pub state: State,
-    /// When that began, milliseconds since the epoch; -1 if there was none yet.
+    /// The start time of that transaction, in Unix milliseconds; -1 if the producer has not begun one.
     pub started_ms: i64,
 }
 
 /// A transactional id in DescribeTransactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Described {
-    /// Who has it.
+    /// The producer id that owns the transactional id.
     pub producer_id: i64,
-    /// In which epoch.
+    /// The current producer epoch.
     pub producer_epoch: i16,
-    /// Where its transaction is.
+    /// The state of the current or last transaction.
     pub state: State,
-    /// How long that may take, in milliseconds.
+    /// The transaction timeout, in milliseconds.
     pub timeout_ms: i32,
-    /// When that began, milliseconds since the epoch; -1 if there was none yet.
+    /// The start time of the current or last transaction, in Unix milliseconds; -1 if the producer has not begun one.
     pub started_ms: i64,
-    /// What it wrote to; while it ends, where markers are missing.
+    /// The partitions of the open transaction. After a commit or abort, those that still need their marker.
     pub partitions: Partitions,
 }
 
 impl Shard {
-    /// A shard of a log that ends at this offset.
+    /// Creates an empty shard, into which a log with this end offset is then loaded.
     pub fn written_up_to(end_offset: i64) -> Shard {
         Shard { sequence: end_offset, removed_written_to: end_offset, ..Shard::default() }
     }
@@ -103,7 +103,7 @@ impl Shard {
             return Err(TxnError::InvalidTransactionTimeout { got: init.timeout_ms, max });
         }
         let next = match self.ids.get(id) {
-            Some(present) => present.transaction.init(&init, step)?,
+            Some(entry) => entry.transaction.init(&init, step)?,
             None => {
                 if !self.may_admit(requester, id, step) {
                     return Err(TxnError::TooManyIds);
@@ -121,8 +121,8 @@ impl Shard {
         if is_idle { Ok(identity) } else { Err(TxnError::ConcurrentTransactions) }
     }
 
-    /// AddPartitionsToTxn and AddOffsetsToTxn: the transaction writes to these partitions, and begins with the first ones.
-    /// `version` is what the client speaks.
+    /// Handles AddPartitionsToTxn and AddOffsetsToTxn: adds the partitions to the producer's transaction, and begins one if
+    /// none is open. `version` is the client's transaction protocol version.
     pub fn add_partitions_to_txn(
         &mut self,
         id: &str,
@@ -132,9 +132,9 @@ impl Shard {
         version: TxnVersion,
         step: &mut Step,
     ) -> Result<(), TxnError> {
-        let (id, transaction) = self.present(id)?;
+        let (id, transaction) = self.lookup(id)?;
         transaction.admit(producer_id, producer_epoch)?;
-        if transaction.is_ongoing() && partitions.iter().all(|it| transaction.holds(&it.topic, it.partition)) {
+        if transaction.is_ongoing() && partitions.iter().all(|it| transaction.contains(&it.topic, it.partition)) {
             return Ok(());
         }
         let next = transaction.add(partitions, version, step);
@@ -148,7 +148,7 @@ impl Shard {
         Ok(())
     }
 
-    /// Whether the producer's transaction has these partitions: a verdict for each.
+    /// Checks that the producer's transaction contains these partitions, and returns one result for each.
     pub fn verify_partitions(
         &self,
         id: &str,
@@ -156,32 +156,33 @@ impl Shard {
         producer_epoch: i16,
         partitions: &[TopicPartition],
     ) -> Result<Vec<Result<(), TxnError>>, TxnError> {
-        let (_, transaction) = self.present(id)?;
+        let (_, transaction) = self.lookup(id)?;
         transaction.admit(producer_id, producer_epoch)?;
-        let verdict = |topic: &str, index: i32| match transaction.holds(topic, index) {
+        let verdict = |topic: &str, index: i32| match transaction.contains(topic, index) {
             true => Ok(()),
             false => Err(TxnError::TransactionAbortable),
         };
         Ok(partitions.iter().map(|it| verdict(&it.topic, it.partition)).collect())
     }
 
-    /// EndTxn: the producer id and epoch that the producer has for its next transaction.
+    /// Handles EndTxn, and returns the producer id and epoch for the producer's next transaction.
     pub fn end(&mut self, id: &str, end: EndTxn, step: &mut Step) -> Result<(i64, i16), TxnError> {
-        let (id, transaction) = self.present(id)?;
+        let (id, transaction) = self.lookup(id)?;
         let Some(next) = transaction.end(&end, step)? else { return Ok(transaction.identity()) };
         let identity = next.identity();
         self.write(&id, next, step);
         Ok(identity)
     }
 
-    /// Whether this end is still on its way to partitions: it is decided, and not complete.
+    /// Whether the transaction of `ending` still waits for markers: it is decided, but not complete.
     pub fn is_ending(&self, ending: &Ending) -> bool {
         let is_this =
             |entry: &Entry| entry.number == ending.number && entry.transaction.decision() == Some(ending.commit);
         self.ids.get(&ending.id).is_some_and(is_this)
     }
 
-    /// These partitions of a transaction that ends have their markers, or are gone. After the last one it is complete.
+    /// Records that these partitions have acknowledged the marker of `ending`, or no longer exist. Completes the transaction
+    /// when no partition is left.
     pub fn markers_written(&mut self, ending: &Ending, partitions: &[TopicPartition], step: &mut Step) {
         if !self.is_ending(ending) {
             return;
@@ -196,7 +197,7 @@ impl Shard {
         }
     }
 
-    /// The timer of an id fired: its transaction is taken away from its producer and aborted.
+    /// Handles a transaction timeout: fences the id's producer, and aborts its open transaction.
     pub fn timer_fired(&mut self, id: &TransactionalId, step: &mut Step) {
         let Some(entry) = self.ids.get(id) else { return };
         if entry.transaction.is_ongoing() {
@@ -205,10 +206,11 @@ impl Shard {
         }
     }
 
-    /// Aborts the transactions that have been running in an undeleted topic since before its deletion. The leaders abort their
-    /// earlier records, so they could commit only a part.
+    /// Aborts the open transactions that began before a topic's deletion and contain that topic, which has since been
+    /// undeleted. The partition leaders abort their earlier records, so these transactions could commit only partially.
     pub fn abort_interrupted(&mut self, former_name: &str, deleted_ms: i64, step: &mut Step) {
-        /// Covers the skew between clocks, and the time until all leaders knew of the deletion.
+        /// Transactions that began this long after the deletion are aborted too, to cover clock skew and the time until all
+        /// leaders knew of the deletion.
         const MARGIN_MS: i64 = 5000;
         let interrupted = self.ids.iter().filter(|(_, Entry { transaction, .. })| {
             transaction.value.started_ms <= deleted_ms.saturating_add(MARGIN_MS)
@@ -219,31 +221,36 @@ impl Shard {
         }
     }
 
-    /// Forgets ids that were not used for `transactional.id.expiration.ms`. Looks at no more than `most` ids, beginning
-    /// behind `after`; answers where to go on, or `None` at the end: the caller holds a lock meanwhile.
-    pub fn expire(&mut self, after: Option<TransactionalId>, most: usize, step: &mut Step) -> Option<TransactionalId> {
+    /// Removes the ids that have been idle for `transactional.id.expiration.ms`. Scans at most `max_ids` ids after `after`,
+    /// because the caller holds a lock. Returns the `after` for the next call, or `None` at the end.
+    pub fn expire(
+        &mut self,
+        after: Option<TransactionalId>,
+        max_ids: usize,
+        step: &mut Step,
+    ) -> Option<TransactionalId> {
         if after.is_none() {
-            // ACLs may have changed.
+            // Restart the scans for ids to adopt, because ACLs may have changed.
             self.adoption_cursors.clear();
         }
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let (mut looked_at, mut last, mut expired) = (0, None, Vec::new());
-        for (id, entry) in self.ids.range((from, Bound::Unbounded)).take(most) {
-            (looked_at, last) = (looked_at + 1, Some(id));
+        let (mut scanned, mut last, mut expired) = (0, None, Vec::new());
+        for (id, entry) in self.ids.range((from, Bound::Unbounded)).take(max_ids) {
+            (scanned, last) = (scanned + 1, Some(id));
             let unused_ms = step.now_ms.saturating_sub(entry.transaction.value.updated_ms);
             if entry.transaction.is_idle() && unused_ms >= step.config.id_expiration_ms {
                 expired.push(id.clone());
             }
         }
-        let next = if looked_at == most { last.cloned() } else { None };
+        let next = if scanned == max_ids { last.cloned() } else { None };
         for id in expired {
-            self.forget(&id);
+            self.remove(&id);
             step.effects.records.push(Record { id, value: None });
         }
         next
     }
 
-    /// ListTransactions.
+    /// The entries for ListTransactions, one for each transactional id.
     pub fn list(&self) -> impl Iterator<Item = Listed> {
         self.ids.iter().map(|(id, Entry { transaction, .. })| Listed {
             id: id.clone(),
@@ -253,7 +260,7 @@ impl Shard {
         })
     }
 
-    /// DescribeTransactions; `None` for an id that is not there.
+    /// The entry of an id for DescribeTransactions; `None` if the id does not exist.
     pub fn describe(&self, id: &str) -> Option<Described> {
         let value = &self.ids.get(id)?.transaction.value;
         Some(Described {
@@ -266,15 +273,15 @@ impl Shard {
         })
     }
 
-    /// Applies one record of the log.
+    /// Applies one record of the log while the shard is loading.
     pub fn apply(&mut self, record: Record) {
         match record.value {
             Some(value) => self.put(&record.id, Transaction::from_value(value)),
-            None => self.forget(&record.id),
+            None => self.remove(&record.id),
         }
     }
 
-    /// Everything is loaded: open transactions get the rest of their time, those that end their markers.
+    /// Finishes loading: sets the timers of open transactions to their remaining time, and resends the markers of decided ones.
     pub fn resume(&mut self, step: &mut Step) {
         let busy = self.ids.iter().filter(|(_, entry)| !entry.transaction.is_idle());
         let busy: Vec<TransactionalId> = busy.map(|(id, _)| id.clone()).collect();
@@ -283,7 +290,7 @@ impl Shard {
             entry.number = self.sequence;
             let value = &entry.transaction.value;
             if entry.transaction.is_ongoing() {
-                // A clock that was set back must not make it longer than it may be.
+                // If the clock was set back, the remaining time must still not exceed the timeout.
                 let took_ms = step.now_ms.saturating_sub(value.started_ms).max(0);
                 let left_ms = i64::from(value.timeout_ms).saturating_sub(took_ms).max(0);
                 step.effects.timers.push(TimerChange { key: id, after_ms: u64::try_from(left_ms).ok() });
@@ -293,7 +300,7 @@ impl Shard {
         }
     }
 
-    /// The records of the last step that belong to `id` end at this offset.
+    /// Notes that the last step's records for `id` were appended, and end at this offset.
     pub fn written(&mut self, id: &str, end_offset: i64) {
         match self.ids.get_mut(id) {
             Some(entry) => entry.written_to = end_offset,
@@ -301,18 +308,18 @@ impl Shard {
         }
     }
 
-    /// An answer about the id now must wait until everything below this offset is durable and replicated.
+    /// The offset below which all records must be durable and replicated before a response about the id is sent.
     pub fn depends_on(&self, id: &str) -> i64 {
         self.ids.get(id).map_or(self.removed_written_to, |entry| entry.written_to)
     }
 
-    fn present(&self, id: &str) -> Result<(TransactionalId, &Transaction), TxnError> {
+    fn lookup(&self, id: &str) -> Result<(TransactionalId, &Transaction), TxnError> {
         check_id(id)?;
         let (id, entry) = self.ids.get_key_value(id).ok_or(TxnError::InvalidProducerIdMapping)?;
         Ok((id.clone(), &entry.transaction))
     }
 
-    /// The id becomes this: stored, timed, and marked if it ends.
+    /// Replaces the id's state with `next`, and adds its record, its timer change and any markers to the step's effects.
     fn write(&mut self, id: &TransactionalId, next: Transaction, step: &mut Step) {
         let was_ongoing = self.ids.get(id).is_some_and(|entry| entry.transaction.is_ongoing());
         if next.is_ongoing() != was_ongoing {
@@ -325,7 +332,8 @@ impl Shard {
         self.send_markers(id, step);
     }
 
-    /// If the end of the id's transaction is decided. One without partitions is complete at once.
+    /// Requests the markers of the id's transaction if it is decided to commit or abort. A transaction without partitions is
+    /// completed immediately instead.
     fn send_markers(&mut self, id: &TransactionalId, step: &mut Step) {
         let Some(Entry { transaction, number, .. }) = self.ids.get(id) else { return };
         let Some(commit) = transaction.decision() else { return };
@@ -365,7 +373,7 @@ impl Shard {
         }
     }
 
-    fn forget(&mut self, id: &str) {
+    fn remove(&mut self, id: &str) {
         if let Some((id, mut entry)) = self.ids.remove_entry(id) {
             self.account.update(&mut entry.charged, Usage::default());
             self.dequeue(entry.principal(), &(entry.queued_ms, id));

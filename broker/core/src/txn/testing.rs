@@ -15,15 +15,15 @@ pub(super) struct World {
     pub(super) shard: Shard,
     pub(super) config: TxnConfig,
     pub(super) now_ms: i64,
-    /// Which one the verbs are about.
+    /// The transactional id that the methods operate on.
     pub(super) id: TransactionalId,
-    /// What producers ask for.
+    /// The transaction timeout that producers request.
     pub(super) timeout_ms: i32,
-    /// All records that steps asked for.
+    /// All records that the shard has written.
     pub(super) log: Vec<Record>,
-    /// Markers that steps asked for, until somebody takes them.
+    /// The transactions whose markers the shard has requested, until the test takes them.
     pub(super) endings: Vec<Ending>,
-    /// What is left to each open transaction when its timer was set.
+    /// The delay with which the timer of each open transaction was set, in milliseconds.
     pub(super) timers: BTreeMap<TransactionalId, u64>,
     pub(super) next_producer_id: i64,
 }
@@ -43,10 +43,10 @@ impl World {
         }
     }
 
-    pub(super) fn step<T>(&mut self, verb: impl FnOnce(&mut Shard, &mut Step) -> T) -> T {
+    pub(super) fn step<T>(&mut self, operation: impl FnOnce(&mut Shard, &mut Step) -> T) -> T {
         let mut effects = Effects::default();
-        let answer =
-            verb(&mut self.shard, &mut Step { now_ms: self.now_ms, config: &self.config, effects: &mut effects });
+        let result =
+            operation(&mut self.shard, &mut Step { now_ms: self.now_ms, config: &self.config, effects: &mut effects });
         for record in effects.records {
             self.log.push(record);
             self.shard.written(&self.log[self.log.len() - 1].id, self.log.len() as i64);
@@ -58,22 +58,22 @@ impl World {
                 None => drop(self.timers.remove(&key)),
             }
         }
-        answer
+        result
     }
 
-    /// Runs a verb again with a fresh producer id if it needs one.
+    /// Runs an operation, and repeats it with a new producer id if it needs one.
     fn with_fresh_id<T>(
         &mut self,
-        verb: impl Fn(&mut Self, Option<i64>) -> Result<T, TxnError>,
+        operation: impl Fn(&mut Self, Option<i64>) -> Result<T, TxnError>,
     ) -> Result<T, TxnError> {
         let before = self.log.len();
-        let first = verb(self, None);
+        let first = operation(self, None);
         if !matches!(first, Err(TxnError::NeedsProducerId)) {
             return first;
         }
-        assert_eq!(self.log.len(), before, "a verb that needs a producer id changes nothing");
+        assert_eq!(self.log.len(), before, "an operation that needs a producer id changes nothing");
         self.next_producer_id += 1;
-        verb(self, Some(self.next_producer_id))
+        operation(self, Some(self.next_producer_id))
     }
 
     pub(super) fn init(&mut self, current: Option<Identity>) -> Result<Identity, TxnError> {
@@ -103,7 +103,7 @@ impl World {
         })
     }
 
-    /// All markers that were asked for are written.
+    /// Reports all requested markers as written, and returns their transactions.
     pub(super) fn write_markers(&mut self) -> Vec<Ending> {
         let endings = std::mem::take(&mut self.endings);
         for ending in &endings {
@@ -112,21 +112,21 @@ impl World {
         endings
     }
 
-    /// The transaction takes too long.
+    /// Fires the timeout of the open transaction.
     pub(super) fn time_out(&mut self) {
         let id = self.id.clone();
         assert!(self.timers.remove(&id).is_some(), "an open transaction has a timer");
         self.step(|shard, step| shard.timer_fired(&id, step));
     }
 
-    /// The memory is gone, with the timers and what was on its way, and the log is loaded again.
+    /// Simulates a crash: discards the shard's memory and timers, and reloads the log. Returns the markers that were in flight.
     pub(super) fn crash(&mut self) -> Vec<Ending> {
         let lost = std::mem::take(&mut self.endings);
         self.load(self.log.len() as i64, self.log.clone());
         lost
     }
 
-    /// Begins again with these records, which are left of a log that ends at this offset.
+    /// Replaces the shard with one that is loaded from `records`, the retained records of a log with this end offset.
     pub(super) fn load(&mut self, end_offset: i64, records: Vec<Record>) {
         self.timers.clear();
         self.shard = Shard::written_up_to(end_offset);

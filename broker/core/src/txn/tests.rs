@@ -1,5 +1,5 @@
-//! Random histories: several producers share ids, answers are lost, the coordinator loses its memory at any point, markers are
-//! written twice and words about them come late. Whatever happens, each transaction has one outcome, in all its partitions.
+//! Checks with random histories that each transaction has one outcome in all its partitions. Several producers share ids,
+//! responses are lost, the coordinator crashes at any point, markers are written twice, and their results arrive late.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,18 +14,19 @@ const PARTITIONS: [(&str, i32); 4] = [("x", 0), ("x", 1), ("y", 0), ("z", 7)];
 const STEPS: usize = 400;
 const SEEDS: u64 = 400;
 
-/// A transaction is the position of its first record in the log.
+/// Identifies a transaction by the index of its first record in the log.
 type Transaction = usize;
 
-/// A client that knows what it was last told.
+/// A producer's state, as of the last response that it received.
 #[derive(Clone, Debug, Default)]
 struct Client {
     id: usize,
     identity: Option<Identity>,
-    /// Another client was given the id since.
+    /// Another client has since initialized the same transactional id.
     is_fenced: bool,
-    /// What it wrote to last, and how it wants that to end, until it has heard that it did.
+    /// The client's open transaction, until the client receives a successful EndTxn response.
     transaction: Option<Transaction>,
+    /// The outcome that the client has requested for that transaction: true for a commit.
     ending: Option<bool>,
 }
 
@@ -33,23 +34,23 @@ struct Model {
     world: World,
     random: u64,
     clients: Vec<Client>,
-    /// Markers that somebody sends, also those of coordinators that are gone, with the transaction.
+    /// The markers in flight, each with its transaction, including those of crashed coordinators.
     sending: Vec<(Ending, Transaction)>,
-    /// What is written in the partitions.
+    /// The marker that each partition has for each transaction: true for a commit.
     markers: BTreeMap<(Transaction, TopicPartition), bool>,
-    /// Of each transaction that was decided: its outcome and its partitions.
+    /// The outcome and the partitions of each decided transaction.
     decided: BTreeMap<Transaction, (bool, super::Partitions)>,
     /// The last transaction of each id.
     current: BTreeMap<TransactionalId, Transaction>,
-    /// So many records of the log were looked at.
-    seen: usize,
+    /// The number of log records that `check_log` has checked.
+    checked: usize,
     last: BTreeMap<TransactionalId, Record>,
 }
 
 impl Model {
     fn new(version: TxnVersion, seed: u64) -> Model {
         let mut world = World::new(version);
-        // Epochs that run out soon.
+        // With even seeds, start close to the last epoch, so that the producer ids change.
         for id in IDS {
             world.id = id.into();
             world.init(None).unwrap();
@@ -67,12 +68,12 @@ impl Model {
             markers: BTreeMap::new(),
             decided: BTreeMap::new(),
             current: BTreeMap::new(),
-            seen: 0,
+            checked: 0,
             last: BTreeMap::new(),
         }
     }
 
-    /// Below `limit`.
+    /// A random number below `limit`.
     fn random(&mut self, limit: usize) -> usize {
         self.random ^= self.random << 13;
         self.random ^= self.random >> 7;
@@ -102,7 +103,7 @@ impl Model {
         let current = if self.random(2) == 0 { self.clients[at].identity } else { None };
         let Ok(identity) = self.world.init(current) else { return };
         let id = self.clients[at].id;
-        assert!(!(self.clients[at].is_fenced && current.is_some()), "a fenced producer was let in again");
+        assert!(!(self.clients[at].is_fenced && current.is_some()), "a fenced producer was readmitted");
         for (other, client) in self.clients.iter_mut().enumerate() {
             client.is_fenced |= client.id == id && other != at;
         }
@@ -131,7 +132,7 @@ impl Model {
             Ok(next) => {
                 self.check_log();
                 assert!(!client.is_fenced, "a fenced producer ended a transaction");
-                assert_eq!(self.decided[&transaction].0, commit, "the producer was told another outcome");
+                assert_eq!(self.decided[&transaction].0, commit, "EndTxn returned another outcome");
                 if self.random(4) != 0 {
                     (self.clients[at].identity, self.clients[at].transaction) = (Some(next), None);
                     self.clients[at].ending = None;
@@ -142,7 +143,7 @@ impl Model {
         }
     }
 
-    /// A producer that does not know whether anything was added.
+    /// Aborts without an open transaction, like a producer that does not know whether its first partition was added.
     fn abort_nothing(&mut self, at: usize, identity: Identity) {
         let Ok(next) = self.world.end(identity, false) else { return };
         assert!(!self.clients[at].is_fenced, "a fenced producer aborted");
@@ -151,12 +152,12 @@ impl Model {
         }
     }
 
-    /// One marker of any transaction that somebody sends; the coordinator hears of it now, later, or never.
+    /// Writes one random marker that is in flight. The coordinator receives the result only sometimes.
     fn write_marker(&mut self) {
         if self.sending.is_empty() {
             return;
         }
-        // The last ones more often, so that there is something new to end.
+        // Prefer recent markers, so that current transactions complete and new ones begin.
         let at = self.random(self.sending.len()).max(self.random(self.sending.len()));
         let (ending, transaction) = self.sending[at].clone();
         let partition = ending.partitions[self.random(ending.partitions.len())].clone();
@@ -165,7 +166,7 @@ impl Model {
         if self.random(4) != 0 {
             self.world.step(|shard, step| shard.markers_written(&ending, &[partition], step));
         }
-        // The sender goes on until the coordinator knows all of it.
+        // The sender retries at least until the coordinator has completed the transaction.
         let is_over = self.current[&ending.id] != transaction || self.decision(&ending.id).is_none();
         if is_over && self.random(3) == 0 {
             self.sending.swap_remove(at);
@@ -191,7 +192,7 @@ impl Model {
         }
     }
 
-    /// A restart from what compaction leaves.
+    /// Restarts the coordinator from the compacted log, which has only the last record of each id.
     fn compact(&mut self) {
         let log = std::mem::take(&mut self.world.log);
         let newest: BTreeMap<_, _> = log.iter().enumerate().map(|(at, record)| (record.id.clone(), at)).collect();
@@ -201,13 +202,13 @@ impl Model {
         self.world.log.splice(0..0, log);
     }
 
-    /// Looks at the new records, and takes over the markers that were asked for.
+    /// Checks the new records of the log, and moves the requested markers to `sending`.
     fn check_log(&mut self) {
-        while let Some(record) = self.world.log.get(self.seen).cloned() {
+        while let Some(record) = self.world.log.get(self.checked).cloned() {
             if let Some(last) = self.last.insert(record.id.clone(), record.clone()) {
                 self.check_record(&last, &record);
             }
-            self.seen += 1;
+            self.checked += 1;
         }
         for ending in std::mem::take(&mut self.world.endings) {
             let transaction = self.current[&ending.id];
@@ -226,10 +227,10 @@ impl Model {
         assert!(before <= after, "{before:?} was followed by {after:?}");
         let id = &record.id;
         match is.state {
-            State::Ongoing if was.state != State::Ongoing => drop(self.current.insert(id.clone(), self.seen)),
+            State::Ongoing if was.state != State::Ongoing => drop(self.current.insert(id.clone(), self.checked)),
             State::PrepareCommit | State::PrepareAbort => {
                 if was.state != State::Ongoing {
-                    self.current.insert(id.clone(), self.seen);
+                    self.current.insert(id.clone(), self.checked);
                 }
                 let outcome = (is.state == State::PrepareCommit, is.partitions.clone());
                 assert_eq!(self.decided.insert(self.current[id], outcome), None, "decided twice");
@@ -242,7 +243,7 @@ impl Model {
         }
     }
 
-    /// The faults are over: everything comes to its end.
+    /// Times out all open transactions and delivers all markers, then checks that every transaction is complete.
     fn settle(&mut self) {
         for id in IDS {
             self.world.id = id.into();
@@ -264,20 +265,20 @@ impl Model {
 }
 
 #[test]
-fn each_transaction_has_one_outcome_in_all_its_partitions_whatever_happens() {
+fn each_transaction_has_one_outcome_in_all_its_partitions_despite_random_faults() {
     let (mut committed, mut aborted) = (0, 0);
     for version in [TxnVersion::V0, TxnVersion::V2] {
         for seed in jackdaw_test_seeds::seeds(SEEDS) {
-            let told = std::panic::catch_unwind(|| {
+            let result = std::panic::catch_unwind(|| {
                 let mut model = Model::new(version, seed);
                 (0..STEPS).for_each(|_| model.step());
                 model.settle();
                 let commits = model.decided.values().filter(|(commit, _)| *commit).count();
                 (commits, model.decided.len() - commits)
             });
-            let (commits, aborts) = told.unwrap_or_else(|_| panic!("{version:?}, seed {seed}"));
+            let (commits, aborts) = result.unwrap_or_else(|_| panic!("{version:?}, seed {seed}"));
             (committed, aborted) = (committed + commits, aborted + aborts);
         }
     }
-    assert!(committed > 1_000 && aborted > 5_000, "{committed} commits and {aborted} aborts are no test");
+    assert!(committed > 1_000 && aborted > 5_000, "{committed} commits and {aborted} aborts are too few for this test");
 }

@@ -1,4 +1,4 @@
-//! One transactional id: who may do what to it, and what comes of it.
+//! The state transitions of one transactional id, and the checks of the producer that requests them.
 //!
 //! ```text
 //!              add              end                 last marker
@@ -10,60 +10,60 @@
 //!     └─────────────────────────────────────────── init ────────────────┘
 //! ```
 //!
-//! A producer owns the id as long as it names its producer id and epoch. A request that takes the id away from it bumps the
-//! epoch. With [`TxnVersion::V2`] every end bumps it too, so that no request of one transaction can reach the next; the
-//! producer learns the new epoch from the answer, and may ask again with the old one until it has that.
+//! A producer owns the id while its producer id and epoch are the current ones. Fencing a producer bumps the epoch. With
+//! [`TxnVersion::V2`], every commit or abort bumps it too, so that a delayed request of one transaction cannot affect the next.
+//! The producer learns the new epoch from the response, and may retry with the old one if that response is lost.
 //!
-//! The last epoch of a producer id is never given to a producer: there must be one left to fence it with. Where epochs run
-//! out, the next producer id takes over.
+//! No producer gets the epoch `i16::MAX`, which is reserved for fencing the producer of the epoch before it. When the epochs
+//! are exhausted, the transactional id gets a new producer id.
 
 use super::records::{NO_PRODUCER_ID, NO_TIME, State, TransactionValue};
 use super::{Step, TxnError, TxnVersion};
 use crate::TopicPartition;
 
-/// The epoch of no producer.
+/// The value of an epoch field that is not set.
 const NO_EPOCH: i16 = -1;
-/// The last epoch that a producer may have.
+/// The highest epoch that the coordinator assigns to a producer.
 const LAST_EPOCH: i16 = i16::MAX - 1;
 
-/// InitProducerId of a transactional producer.
+/// The arguments of a transactional producer's InitProducerId request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct InitProducer {
-    /// After this time, in milliseconds, its open transaction is aborted.
+    /// The producer's transaction timeout, in milliseconds.
     pub timeout_ms: i32,
-    /// The producer id and epoch that the producer has already, if it wants to go on with them (KIP-360).
+    /// The producer's current id and epoch, if it wants to bump its own epoch instead of fencing another producer (KIP-360).
     pub current: Option<(i64, i16)>,
-    /// For [`TxnError::NeedsProducerId`].
+    /// A newly allocated producer id, which the caller supplies after [`TxnError::NeedsProducerId`].
     pub fresh_id: Option<i64>,
 }
 
-/// EndTxn.
+/// The arguments of an EndTxn request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EndTxn {
-    /// Whose transaction it is.
+    /// The id of the producer that ends its transaction.
     pub producer_id: i64,
-    /// In which epoch.
+    /// The epoch of that producer.
     pub producer_epoch: i16,
-    /// Commit; otherwise abort.
+    /// True to commit the transaction, false to abort it.
     pub commit: bool,
-    /// What the client speaks: V2 from EndTxn 5 on.
+    /// The client's transaction protocol version: `V2` for EndTxn 5 and later.
     pub version: TxnVersion,
-    /// For [`TxnError::NeedsProducerId`].
+    /// A newly allocated producer id, which the caller supplies after [`TxnError::NeedsProducerId`].
     pub fresh_id: Option<i64>,
 }
 
-/// What is known of one transactional id. Verbs answer what it becomes, and change nothing themselves.
+/// The state of one transactional id. Its methods return the next state, and leave this one unchanged.
 #[derive(Clone, Debug)]
 pub(super) struct Transaction {
-    /// What is stored of it.
+    /// The part of the state that is stored in `__transaction_state`.
     pub(super) value: TransactionValue,
-    /// The epoch before the last bump, if the producer that had it may go on: it asks again with this one until it has heard
-    /// of the new one. Not stored, as in Kafka 4.3.
+    /// The epoch before the last bump, if its producer may continue; otherwise [`NO_EPOCH`]. That producer retries with this
+    /// epoch until it receives the new one. As in Kafka 4.3, this field is not stored.
     last_epoch: i16,
 }
 
 impl Transaction {
-    /// Of an id that nobody had.
+    /// The state of a new transactional id.
     pub(super) fn new(producer_id: i64, timeout_ms: i32, step: &Step) -> Transaction {
         let value = TransactionValue {
             producer_id,
@@ -81,12 +81,12 @@ impl Transaction {
         Transaction { value, last_epoch: NO_EPOCH }
     }
 
-    /// As the log has it.
+    /// The state of a transactional id that is loaded from the log.
     pub(super) fn from_value(value: TransactionValue) -> Transaction {
         Transaction { value, last_epoch: NO_EPOCH }
     }
 
-    /// The producer id and epoch that its producer has, or gets with the next answer.
+    /// The producer id and epoch that the producer must use for its next request.
     pub(super) fn identity(&self) -> (i64, i16) {
         match self.value.next_producer_id {
             NO_PRODUCER_ID => (self.value.producer_id, self.value.producer_epoch),
@@ -94,7 +94,8 @@ impl Transaction {
         }
     }
 
-    /// Its end is decided, and this is it: `true` commits.
+    /// The outcome of a transaction whose markers are being written: true for a commit, false for an abort. `None` in other
+    /// states.
     pub(super) fn decision(&self) -> Option<bool> {
         match self.value.state {
             State::PrepareCommit => Some(true),
@@ -103,55 +104,55 @@ impl Transaction {
         }
     }
 
-    /// It is open.
+    /// Whether a transaction is open.
     pub(super) fn is_ongoing(&self) -> bool {
         self.value.state == State::Ongoing
     }
 
-    /// No transaction is open or ending.
+    /// Whether the id has neither an open transaction nor pending markers.
     pub(super) fn is_idle(&self) -> bool {
         !self.is_ongoing() && self.decision().is_none()
     }
 
-    /// InitProducerId: what it becomes. If a transaction is open, that is its abort, and the producer has to ask again.
+    /// The state after InitProducerId. An open transaction is aborted instead, and the producer must retry the request.
     pub(super) fn init(&self, init: &InitProducer, step: &Step) -> Result<Transaction, TxnError> {
         if self.decision().is_some() {
             return Err(TxnError::ConcurrentTransactions);
         }
-        if init.current.is_some_and(|current| !self.may_go_on(current)) {
+        if init.current.is_some_and(|current| !self.may_continue(current)) {
             return Err(TxnError::ProducerFenced);
         }
         if self.is_ongoing() {
             return Ok(self.fence(step));
         }
-        let mut next = self.step(State::Empty, step);
+        let mut next = self.with_state(State::Empty, step);
         next.value.timeout_ms = init.timeout_ms;
         next.value.started_ms = NO_TIME;
         let epoch = self.value.producer_epoch;
-        let known = init.current.map_or(epoch, |(_, known)| known);
-        if known != epoch && epoch <= LAST_EPOCH {
-            // It asks again: it has not heard of the epoch that it was given.
+        let known_epoch = init.current.map_or(epoch, |(_, known_epoch)| known_epoch);
+        if known_epoch != epoch && epoch <= LAST_EPOCH {
+            // This is a retry: the producer has not received its new epoch.
             next.value.previous_producer_id = self.value.previous_producer_id;
             return Ok(next);
         }
-        next.last_epoch = if init.current.is_some() { known } else { NO_EPOCH };
+        next.last_epoch = if init.current.is_some() { known_epoch } else { NO_EPOCH };
         if epoch < LAST_EPOCH {
             next.value.producer_epoch = epoch + 1;
         } else {
-            next.take(init.fresh_id)?;
+            next.use_fresh_id(init.fresh_id)?;
         }
         Ok(next)
     }
 
-    /// Goes on with a fresh producer id.
-    fn take(&mut self, fresh_id: Option<i64>) -> Result<(), TxnError> {
+    /// Replaces the producer id with a newly allocated one, in epoch 0.
+    fn use_fresh_id(&mut self, fresh_id: Option<i64>) -> Result<(), TxnError> {
         self.value.producer_id = fresh_id.ok_or(TxnError::NeedsProducerId)?;
         self.value.producer_epoch = 0;
         Ok(())
     }
 
-    /// Whether a producer that names this id and epoch owns the transactional id, or did when it last heard of it.
-    fn may_go_on(&self, (producer_id, epoch): (i64, i16)) -> bool {
+    /// Whether this producer id and epoch are the current ones, or those before a bump that their producer may have missed.
+    fn may_continue(&self, (producer_id, epoch): (i64, i16)) -> bool {
         if (producer_id, epoch) == (self.value.producer_id, self.value.producer_epoch) {
             return true;
         }
@@ -160,17 +161,17 @@ impl Transaction {
         knows_id && epoch == self.last_epoch && epoch != NO_EPOCH && !self.is_ongoing()
     }
 
-    /// Takes the open transaction away from its producer and aborts it.
+    /// The state after fencing the producer: the epoch is bumped, and the open transaction is decided to abort.
     pub(super) fn fence(&self, step: &Step) -> Transaction {
-        let mut next = self.step(State::PrepareAbort, step);
+        let mut next = self.with_state(State::PrepareAbort, step);
         next.value.producer_epoch = self.value.producer_epoch.saturating_add(1);
         next.value.client_version = step.config.version;
-        // With V2 an abort that its own producer asks for meanwhile has come true, and it may go on.
+        // With V2, this bump equals that of the producer's own abort, so the producer may continue with the new epoch.
         next.last_epoch = if step.config.version.bumps_epoch() { self.value.producer_epoch } else { NO_EPOCH };
         next
     }
 
-    /// Whether the producer may add partitions, or have written to them.
+    /// Checks that the producer owns the id and that no markers are pending, before partitions are added or verified.
     pub(super) fn admit(&self, producer_id: i64, producer_epoch: i16) -> Result<(), TxnError> {
         if self.decision().is_some() {
             return Err(TxnError::ConcurrentTransactions);
@@ -188,14 +189,14 @@ impl Transaction {
         Ok(())
     }
 
-    /// The partition is part of the transaction.
-    pub(super) fn holds(&self, topic: &str, partition: i32) -> bool {
+    /// Whether the partition belongs to the transaction.
+    pub(super) fn contains(&self, topic: &str, partition: i32) -> bool {
         self.value.partitions.binary_search_by(|it| (&*it.topic, it.partition).cmp(&(topic, partition))).is_ok()
     }
 
-    /// These partitions become part of the transaction, which begins with the first ones.
+    /// The state after adding these partitions. If no transaction is open, this begins one.
     pub(super) fn add(&self, added: &[TopicPartition], version: TxnVersion, step: &Step) -> Transaction {
-        let mut next = self.step(State::Ongoing, step);
+        let mut next = self.with_state(State::Ongoing, step);
         if !self.is_ongoing() {
             next.value.started_ms = step.now_ms;
         }
@@ -204,11 +205,12 @@ impl Transaction {
         partitions.extend_from_slice(added);
         partitions.sort();
         partitions.dedup();
-        // The budget counts partitions, and a request can repeat one a million times.
+        // Release the spare capacity, which the memory budget does not count: a request can repeat one partition a million
+        // times.
         if partitions.capacity() > 2 * partitions.len() + 4 {
             partitions.shrink_to_fit();
         }
-        // One copy of each name.
+        // Let the partitions of a topic share one allocation of its name.
         for at in 1..partitions.len() {
             if partitions[at].topic == partitions[at - 1].topic {
                 partitions[at].topic = partitions[at - 1].topic.clone();
@@ -217,7 +219,7 @@ impl Transaction {
         next
     }
 
-    /// EndTxn: what it becomes; `None` if it has ended so already.
+    /// The state after EndTxn; `None` if the request is a retry and the transaction has already completed with that outcome.
     pub(super) fn end(&self, end: &EndTxn, step: &Step) -> Result<Option<Transaction>, TxnError> {
         if end.version.bumps_epoch() { self.end_with_bump(end, step) } else { self.end_without_bump(end, step) }
     }
@@ -238,18 +240,18 @@ impl Transaction {
         match (self.value.state, end.commit) {
             (State::Ongoing, _) if is_current => self.prepare(end, step).map(Some),
             (State::PrepareCommit | State::PrepareAbort, _) => Err(TxnError::ConcurrentTransactions),
-            // It timed out in the last epoch.
+            // The transaction timed out in the last epoch, so the producer needs a new producer id to continue.
             (State::CompleteAbort, false) if is_retry && self.value.producer_epoch > LAST_EPOCH => {
-                let mut next = self.step(State::CompleteAbort, step);
-                next.take(end.fresh_id)?;
+                let mut next = self.with_state(State::CompleteAbort, step);
+                next.use_fresh_id(end.fresh_id)?;
                 Ok(Some(next))
             }
             (State::CompleteCommit, true) | (State::CompleteAbort, false) if is_retry => Ok(None),
             (State::CompleteCommit, false) if is_retry => Err(TxnError::InvalidTxnState),
-            // The transaction took too long: its abort was there before the commit.
+            // The transaction timed out, and was aborted before this commit arrived.
             (State::CompleteAbort, true) if is_retry => Err(TxnError::ProducerFenced),
             (State::Empty | State::CompleteCommit | State::CompleteAbort, false) if is_current => {
-                // A producer that cannot know whether its first partition was added aborts to be sure.
+                // A producer aborts without an open transaction if it cannot know whether its first partition was added.
                 let mut next = self.prepare(end, step)?;
                 next.value.started_ms = step.now_ms;
                 Ok(Some(next))
@@ -262,7 +264,7 @@ impl Transaction {
         }
     }
 
-    /// A producer with this id and epoch ended the transaction, and has not heard of its new epoch.
+    /// Whether this producer id and epoch are those of the last completed transaction, before its epoch bump.
     fn is_retry(&self, producer_id: i64, epoch: i16) -> bool {
         let value = &self.value;
         let has_ended = matches!(value.state, State::CompleteCommit | State::CompleteAbort);
@@ -272,7 +274,7 @@ impl Transaction {
     }
 
     fn prepare(&self, end: &EndTxn, step: &Step) -> Result<Transaction, TxnError> {
-        let mut next = self.step(if end.commit { State::PrepareCommit } else { State::PrepareAbort }, step);
+        let mut next = self.with_state(if end.commit { State::PrepareCommit } else { State::PrepareAbort }, step);
         next.value.client_version = end.version;
         if end.version.bumps_epoch() {
             let epoch = self.value.producer_epoch;
@@ -285,17 +287,17 @@ impl Transaction {
         Ok(next)
     }
 
-    /// All partitions have their markers.
+    /// The state after all partitions have acknowledged their markers.
     pub(super) fn complete(&self, step: &Step) -> Transaction {
         let is_commit = self.value.state == State::PrepareCommit;
-        let mut next = self.step(if is_commit { State::CompleteCommit } else { State::CompleteAbort }, step);
+        let mut next = self.with_state(if is_commit { State::CompleteCommit } else { State::CompleteAbort }, step);
         (next.value.producer_id, next.value.producer_epoch) = self.identity();
         next.value.next_producer_id = NO_PRODUCER_ID;
         next
     }
 
-    /// The same in another state. What ends has no partitions.
-    fn step(&self, state: State, step: &Step) -> Transaction {
+    /// A copy of this transaction in `state`, with the current update time. The empty and completed states have no partitions.
+    fn with_state(&self, state: State, step: &Step) -> Transaction {
         let mut next = self.clone();
         let value = &mut next.value;
         if matches!(state, State::Empty | State::CompleteCommit | State::CompleteAbort) {

@@ -12,7 +12,7 @@ use jackdaw_storage::{Origin, Ticket, TxnCheck};
 
 use super::ProduceRun;
 use crate::broker::Broker;
-use crate::coordinator::verification_state::Question;
+use crate::coordinator::verification_state::PendingWrite;
 use crate::errors::Failure;
 use crate::partition::Records;
 use crate::transactions::verification;
@@ -102,8 +102,8 @@ async fn ask(
 ) {
     let (transactional_id, producer_id, producer_epoch, adds) = producer.clone();
     let places = partitions.keys().cloned().collect();
-    let question = Question { transactional_id, producer_id, producer_epoch, partitions: places, adds };
-    let verdicts = verification::ask(broker, &question).await;
+    let write = PendingWrite { transactional_id, producer_id, producer_epoch, partitions: places, adds };
+    let verdicts = verification::verify(broker, &write).await;
     partitions.values_mut().zip(verdicts).for_each(|(known, verdict)| *known = verdict);
 }
 

@@ -71,7 +71,7 @@ pub(crate) struct Released {
 /// Logs `error` if a limit caused it, because the client gets only a code.
 pub(super) fn log_if_limit(outside: &Outside, group: &str, error: &GroupError) {
     match error {
-        GroupError::TooManyGroups => outside.full.tell(group, error),
+        GroupError::TooManyGroups => outside.full.log_rejection(group, error),
         GroupError::OverBudget(error) => outside.full.log_over_budget(group, error),
         GroupError::RecordTooLarge { .. } => return outside.full.log_too_large(group, error),
         _ => return,
@@ -96,7 +96,7 @@ impl Machine for Shard {
     type Step<'a> = Step<'a>;
     type Timer = TimerKey;
     /// Requests that are parked.
-    type Beside = HashMap<Token, oneshot::Sender<Released>>;
+    type PerShard = HashMap<Token, oneshot::Sender<Released>>;
     type Outside = Outside;
     type Error = GroupError;
 
@@ -229,7 +229,7 @@ impl Machine for Shard {
             if let Answer::Join(Err(JoinRefused { error, .. })) | Answer::Sync(Err(error)) = &answer {
                 log_if_limit(place.outside, place.key, error);
             }
-            if let Some(parked) = place.beside.remove(&token) {
+            if let Some(parked) = place.per_shard.remove(&token) {
                 // Nobody listens if the connection is gone.
                 let _ = parked.send(Released { answer, until });
             }

@@ -18,7 +18,7 @@ use crate::coordinator::batches;
 use crate::coordinator::machine::Unserved;
 use crate::coordinator::outcome::Outcome;
 use crate::coordinator::shards::Cell;
-use crate::coordinator::verification_state::Question;
+use crate::coordinator::verification_state::PendingWrite;
 
 /// Why something transactional was not written.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -67,24 +67,24 @@ impl Groups {
         group: &str,
         producer: &TransactionalProducer,
         fresh: Ticket,
-    ) -> Result<Option<(Ticket, Question)>, TransactionalError> {
+    ) -> Result<Option<(Ticket, PendingWrite)>, TransactionalError> {
         let cell = self.shards.cell(group)?;
         let mut probe = producer.batches();
         probe.push(0, None, None, &[]);
         let probe = Batch::check(probe.build()).map_err(|error| GroupError::InvalidRequest(error.to_string()))?;
-        let question = |ticket| {
-            let question = Question {
+        let write = |ticket| {
+            let write = PendingWrite {
                 transactional_id: producer.transactional_id.clone(),
                 producer_id: producer.id,
                 producer_epoch: producer.epoch,
                 partitions: vec![TopicPartition::new(CONSUMER_OFFSETS, cell.partition.index())],
                 adds: producer.adds,
             };
-            (ticket, question)
+            (ticket, write)
         };
         // Appends hold this lock too, and its waiters are bounded.
         let _no_append = cell.lock_for_request()?;
-        Ok(cell.partition.ticket(&probe, producer.adds, fresh).map(question))
+        Ok(cell.partition.ticket(&probe, producer.adds, fresh).map(write))
     }
 
     /// TxnOffsetCommit of a verified transaction, within the share of `principal`: a verdict for each offset. The offsets take
@@ -109,7 +109,7 @@ impl Groups {
     ) -> Result<(Arc<Cell<Shard>>, Verdicts, i64), TransactionalError> {
         let group = commit.group.clone();
         let cell = self.shards.cell(&group)?;
-        cell.takes_writes()?;
+        cell.check_min_isr()?;
         let mut inner = cell.ready()?;
         let asked = self.shards.take_step(&cell, &mut inner, &group, |shard, step| {
             self.tell_if_full(&group, shard.on_behalf_of(principal, |shard| shard.commit_in_transaction(commit, step)))
@@ -156,7 +156,7 @@ impl Groups {
         check: TxnCheck,
     ) -> Result<(Arc<Cell<Shard>>, i64), TransactionalError> {
         let cell = self.shards.partition(partition)?;
-        cell.takes_writes()?;
+        cell.check_min_isr()?;
         let mut inner = cell.ready()?;
         let now_ms = self.shards.wall_ms();
         let batch =

@@ -1,4 +1,4 @@
-//! Runs the work that a metadata change causes in the machines. It may append or wait for an append, so it runs on a thread
+//! Runs the shard operations that a metadata change causes. They may append or wait for an append, so they run on one thread
 //! for each log directory, which exists only while it has jobs.
 
 use std::collections::hash_map::Entry;
@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 use super::{Cell, Shards};
 use crate::coordinator::machine::Machine;
 
-/// A change is normally in effect in all machines when its publication ends. A directory that misses this deadline is not
-/// awaited again until it has caught up.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// How long the publication of a metadata change waits for the shards to apply it. A log directory that misses this deadline is
+/// not awaited again until its queue is empty.
+const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Identifies a log directory, by the address of its flusher.
 type DirId = usize;
 
-/// The log directories that have a thread.
+/// The job queue of each log directory that has a thread running.
 #[derive(Default)]
 pub(super) struct Background(Mutex<HashMap<DirId, Queue>>);
 
@@ -33,7 +33,8 @@ fn dir_of<M: Machine>(cell: &Cell<M>) -> DirId {
 }
 
 impl Background {
-    /// Queues a job. Returns false if the directory is late.
+    /// Queues a job, and starts the directory's thread if necessary. Returns false if the directory has missed a deadline, so
+    /// that the caller does not wait for the job.
     fn push(self: &Arc<Self>, dir: DirId, job: impl FnOnce() + Send + 'static) -> bool {
         let mut queues = self.0.lock();
         let has_thread = queues.contains_key(&dir);
@@ -43,7 +44,7 @@ impl Background {
         drop(queues);
         let (this, thread) = (self.clone(), std::thread::Builder::new().name("coordinator".to_owned()));
         if !has_thread && thread.spawn(move || this.run(dir)).is_err() {
-            // Without a thread, waiting for the disk is better than dropping the job.
+            // The thread could not be started. Run the job here, because blocking on the disk is better than dropping it.
             self.run(dir);
         }
         !is_late
@@ -68,21 +69,21 @@ impl Background {
 }
 
 impl<M: Machine> Shards<M> {
-    /// Runs [`Shards::housekeeping`] on every machine. On a slow disk, that may happen after this returns.
+    /// Runs [`Shards::housekeeping`] on every shard. On a slow disk, that may happen after this method returns.
     pub(crate) fn housekeep_all(
         self: &Arc<Self>,
-        verb: impl Fn(&M::Outside, &mut M, &mut M::Step<'_>) + Send + Sync + 'static,
+        operation: impl Fn(&M::Outside, &mut M, &mut M::Step<'_>) + Send + Sync + 'static,
     ) {
         let mut by_dir: BTreeMap<DirId, Vec<_>> = BTreeMap::new();
         for cell in self.all() {
             by_dir.entry(dir_of(&cell)).or_default().push(cell);
         }
-        let (verb, mut awaited) = (Arc::new(verb), Vec::new());
+        let (operation, mut awaited) = (Arc::new(operation), Vec::new());
         for (dir, cells) in by_dir {
-            let (shards, verb, (running, ended)) = (self.clone(), verb.clone(), mpsc::channel::<()>());
+            let (shards, operation, (running, ended)) = (self.clone(), operation.clone(), mpsc::channel::<()>());
             let job = move || {
                 for cell in cells.iter().filter(|cell| !cell.is_stopped()) {
-                    shards.housekeeping(cell, |machine, step| verb(&shards.outside, machine, step));
+                    shards.housekeeping(cell, |machine, step| operation(&shards.outside, machine, step));
                 }
                 drop((cells, shards));
                 drop(running);
@@ -93,14 +94,16 @@ impl<M: Machine> Shards<M> {
         }
         let stopwatch = self.clock.stopwatch();
         for (dir, ended) in awaited {
-            if ended.recv_timeout(PATIENCE.saturating_sub(stopwatch.elapsed())) == Err(mpsc::RecvTimeoutError::Timeout)
+            if ended.recv_timeout(WAIT_TIMEOUT.saturating_sub(stopwatch.elapsed()))
+                == Err(mpsc::RecvTimeoutError::Timeout)
             {
                 self.background.0.lock().entry(dir).and_modify(|queue| queue.is_late = true);
             }
         }
     }
 
-    /// Stops a machine, or has it stopped after its slow append. Until then, no successor loads its partition.
+    /// Stops a shard. If a slow append holds its lock, the shard is stopped in the background, and no successor loads the
+    /// partition until then.
     pub(super) fn resign(self: &Arc<Self>, cell: &Arc<Cell<M>>) {
         cell.mark_stopped();
         if let Some(mut inner) = cell.inner.lock_unless_stalled() {
@@ -111,11 +114,11 @@ impl<M: Machine> Shards<M> {
         self.background.push(dir_of(cell), move || {
             resigned.stop();
             shards.resigning.lock().retain(|other| !Arc::ptr_eq(other, &resigned));
-            shards.to_load.notify_one();
+            shards.load_wakeup.notify_one();
         });
     }
 
-    /// Whether an earlier machine of the cell's partition may still append.
+    /// Whether an earlier shard of the cell's partition is not stopped yet, and so may still append.
     pub(super) fn has_predecessor(&self, cell: &Cell<M>) -> bool {
         self.resigning.lock().iter().any(|other| Arc::ptr_eq(&other.partition, &cell.partition))
     }

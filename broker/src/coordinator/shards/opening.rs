@@ -1,4 +1,4 @@
-//! Partitions that are taken over, given up, read, and read again after their disk was full.
+//! Creates and stops shards when the leaders of their partitions change, loads them, and reloads them after a failure.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,13 +14,13 @@ use crate::coordinator::machine::{Machine, Unserved};
 use crate::partition::Partition;
 use crate::topics::{Registry, Topic};
 
-/// The pauses between attempts to read a partition.
+/// The backoff between attempts to load a partition.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(RESUME_EVERY_MS), Duration::from_secs(60));
 
 impl<M: Machine> Shards<M> {
-    /// Follows the metadata: takes over the partitions that this broker leads now, and gives up those that others lead,
-    /// whose parked requests are sent to look for the coordinator again. It does not wait: until a partition is read, which
-    /// happens elsewhere, what it coordinates is answered with [`Unserved::Loading`].
+    /// Applies a metadata change: creates shards for the partitions that this broker has begun to lead, and stops those of
+    /// partitions with another leader, whose waiting requests get NOT_COORDINATOR. Does not wait for the disk: a new shard is
+    /// loaded in the background, and returns [`Unserved::Loading`] until then.
     pub(crate) fn follow(self: &Arc<Self>, registry: &Registry, node: i32) {
         match registry.topic(M::TOPIC) {
             Some(topic) => self.lead(topic.id(), &led(topic, node)),
@@ -28,7 +28,7 @@ impl<M: Machine> Shards<M> {
         }
     }
 
-    /// The partitions that this broker leads from now on, by their index.
+    /// Replaces the cells to match `led`, which has an entry at the index of each partition that this broker leads.
     fn lead(self: &Arc<Self>, topic_id: Uuid, led: &[Option<Led>]) {
         let before = self.cells.load_full();
         let known = before.as_ref().filter(|cells| cells.topic_id == topic_id);
@@ -36,11 +36,11 @@ impl<M: Machine> Shards<M> {
         let cell = |(index, led): (usize, &Option<Led>)| {
             let led = led.as_ref()?;
             let known = known.and_then(|cells| cells.by_partition.get(index)?.as_ref());
-            match known.filter(|cell| cell.goes_on(led)) {
+            match known.filter(|cell| cell.can_continue(led)) {
                 Some(cell) => Some(cell.clone()),
                 None => {
-                    let (partition, failed) = (led.partition.clone(), self.earlier.clone());
-                    Some(Arc::new(Cell::new(partition, led.epoch, commit_timeout, failed)))
+                    let (partition, timer_wakeup) = (led.partition.clone(), self.timer_wakeup.clone());
+                    Some(Arc::new(Cell::new(partition, led.epoch, commit_timeout, timer_wakeup)))
                 }
             }
         };
@@ -48,8 +48,8 @@ impl<M: Machine> Shards<M> {
         let kept = |cell: &Arc<Cell<M>>| by_partition.iter().flatten().any(|kept| Arc::ptr_eq(kept, cell));
         let ended: Vec<_> =
             before.iter().flat_map(|cells| cells.by_partition.iter().flatten()).filter(|cell| !kept(cell)).collect();
-        // First: what one of them still wrote would be missing in the next machine of its partition, which may be read as
-        // soon as it is known.
+        // Stop the old shards before the new ones are published. Otherwise an old shard could append a record after its
+        // successor has loaded the log.
         ended.iter().for_each(|cell| self.resign(cell));
         let is_new = |(index, cell): &(usize, &Arc<Cell<M>>)| {
             let old = known.and_then(|cells| cells.by_partition.get(*index)?.as_ref());
@@ -58,26 +58,27 @@ impl<M: Machine> Shards<M> {
         let led_cells = by_partition.iter().enumerate().filter_map(|(index, cell)| Some((index, cell.as_ref()?)));
         let new: Vec<_> = led_cells.filter(is_new).map(|(_, cell)| cell).collect();
         for cell in &new {
-            // A partition without records needs no reading: after this, the first key of a new cluster does not wait.
+            // An empty partition needs no disk read, so it is loaded here. The first request to a new cluster then does not
+            // wait.
             if cell.partition.log().log_end_offset() == cell.partition.log().log_start_offset() {
                 cell.load(self);
             }
         }
         self.cells.store(Some(Arc::new(Cells { topic_id, by_partition: by_partition.clone() })));
         if !new.is_empty() {
-            self.to_load.notify_one();
+            self.load_wakeup.notify_one();
         }
     }
 
     fn lead_nothing(self: &Arc<Self>) {
-        // Its id stays, so that only who looks for a coordinator has the topic made again.
+        // Keep the id of the deleted topic, so that only a FindCoordinator request recreates the topic.
         let Some(before) = self.cells.load_full() else { return };
         self.cells.store(Some(Arc::new(Cells { topic_id: before.topic_id, by_partition: Vec::new() })));
         before.by_partition.iter().flatten().for_each(|cell| self.resign(cell));
     }
 
-    /// Reads the partitions that [`Shards::follow`] found records in, and shows each to `loaded`. Waits for the disk; the
-    /// groups or transactions of a partition are served as soon as it is read.
+    /// Loads the shards that need it, and calls `loaded` for each. Blocks on the disk. Each shard serves requests as soon as it
+    /// is loaded.
     pub(crate) fn load(&self, mut loaded: impl FnMut(&Arc<Cell<M>>)) {
         for cell in self.all().iter().filter(|cell| cell.needs_load.load(Ordering::Acquire)) {
             cell.load(self);
@@ -91,13 +92,13 @@ impl<M: Machine> Shards<M> {
         cell.inner.lock_unless_stalled().is_some_and(|inner| inner.status == Status::Loading)
     }
 
-    /// Whether this broker can coordinate the key now.
+    /// Checks that this broker leads the key's partition, that its shard is ready or loading, and that its disk is online.
     pub(crate) fn coordinates(&self, key: &str) -> Result<(), Unserved> {
         let serves = self.cell(key).is_ok_and(|cell| {
-            // A machine that is locked for long is appending.
+            // A shard whose lock is held for long is in a slow append, so it counts as ready.
             let status = cell.inner.lock_unless_stalled().map_or(Status::Ready, |inner| inner.status);
-            let is_there = matches!(status, Status::Ready | Status::Loading);
-            is_there && cell.partition.flusher().dir().is_online()
+            let is_served = matches!(status, Status::Ready | Status::Loading);
+            is_served && cell.partition.flusher().dir().is_online()
         });
         if serves {
             return Ok(());
@@ -105,8 +106,7 @@ impl<M: Machine> Shards<M> {
         Err(Unserved::Unavailable(format!("cannot write to the coordinator's partition of {}", M::TOPIC)))
     }
 
-    /// Reads the partition that holds the key again if it could not be written or read and can be again, and shows it
-    /// to `loaded`. Waits for the disk.
+    /// Reloads the key's shard if it has failed and may be retried, and then calls `loaded`. Blocks on the disk.
     pub(in crate::coordinator) fn resume(&self, key: &str, loaded: impl FnOnce(&Arc<Cell<M>>)) {
         let Ok(cell) = self.cell(key) else { return };
         if cell.may_resume(self.now_ms()) {
@@ -115,12 +115,13 @@ impl<M: Machine> Shards<M> {
         }
     }
 
-    /// Has those partitions read again that could not be written or read and can be again. Whether some are left.
+    /// Schedules a reload of the failed shards that may be retried. Returns whether the caller must check again later, because
+    /// a shard is still failed or its lock is held.
     pub(super) fn resume_failed(&self) -> bool {
         let mut left = false;
         for cell in self.all() {
             if cell.may_resume(self.now_ms()) {
-                self.to_load.notify_one();
+                self.load_wakeup.notify_one();
             }
             left |= cell.inner.lock_unless_stalled().is_none_or(|inner| inner.status == Status::Failed);
         }
@@ -131,25 +132,26 @@ impl<M: Machine> Shards<M> {
 /// A partition that this broker leads.
 struct Led {
     partition: Arc<Partition>,
-    /// The leader epoch.
+    /// The partition's leader epoch in the metadata.
     epoch: i32,
 }
 
 fn led(topic: &Topic, node: i32) -> Vec<Option<Led>> {
     let led = |(index, image): (usize, &PartitionImage)| {
         let partition = topic.partition(i32::try_from(index).ok()?).ok().filter(|_| image.leader == node)?;
-        // Until it has its role, a write or truncation may still change its log.
+        // A suspended replica is not served yet, because a write or a truncation may still change its log.
         (!partition.is_suspended()).then(|| Led { partition: partition.clone(), epoch: image.leader_epoch })
     };
     topic.image.partitions.iter().enumerate().map(led).collect()
 }
 
 impl<M: Machine> Cell<M> {
-    /// Whether it could not be written or read and can be again: then it is to be read.
+    /// Returns true, and marks the shard for loading, if it has failed, its backoff has passed, and its disk is online and not
+    /// full.
     fn may_resume(&self, now_ms: u64) -> bool {
         let flusher = self.partition.flusher();
         let Some(mut inner) = self.inner.lock_unless_stalled() else { return false };
-        if inner.status != Status::Failed || now_ms < inner.again_ms {
+        if inner.status != Status::Failed || now_ms < inner.retry_at_ms {
             return false;
         }
         if !flusher.dir().is_online() || flusher.dir().is_full() {
@@ -160,22 +162,24 @@ impl<M: Machine> Cell<M> {
         true
     }
 
-    /// Whether what is in memory is still what the log says: nobody else led in between, since an epoch has one leader and
-    /// at most one more has begun.
-    fn goes_on(&self, led: &Led) -> bool {
-        let before = self.led_in();
-        let goes_on = Arc::ptr_eq(&self.partition, &led.partition)
+    /// Whether the shard's memory still matches the log in the leader epoch of `led`; if so, adopts that epoch. That holds if
+    /// the epoch has increased by at most one, because no other broker can then have led in between.
+    fn can_continue(&self, led: &Led) -> bool {
+        let before = self.coordinator_epoch();
+        let can_continue = Arc::ptr_eq(&self.partition, &led.partition)
             && (before..=before.saturating_add(1)).contains(&led.epoch)
             && !self.is_stopped();
-        if goes_on {
-            self.led_in.store(led.epoch, Ordering::Release);
+        if can_continue {
+            self.coordinator_epoch.store(led.epoch, Ordering::Release);
         }
-        goes_on
+        can_continue
     }
 
-    /// Reads the partition without holding the lock: nothing else touches a machine that is loading.
+    /// Loads the shard from its log. The lock is released during the read, because no operation runs on a shard that is
+    /// loading.
     fn load(self: &Arc<Cell<M>>, shards: &Shards<M>) {
-        // The bucket's copy may replace the log until this broker takes the leadership (`tiering/tasks/steps.rs`).
+        // Do not load while the log can still change: an earlier shard may append to it, or tiered storage may replace it with
+        // the bucket's copy before this broker takes the leadership (`tiering/tasks/steps.rs`).
         if shards.has_predecessor(self) || self.partition.tier().defers_leadership() {
             return;
         }
@@ -200,16 +204,16 @@ impl<M: Machine> Cell<M> {
                 let _ = shards.take_step(self, &mut inner, "", |machine, step| machine.resume(step));
                 shards.publish_due(self, &inner);
             }
-            Err(error) => self.not_read(&mut inner, shards.now_ms(), &error),
+            Err(error) => self.load_failed(&mut inner, shards.now_ms(), &error),
         }
     }
 
-    /// What is damaged stays so. For any other reason it is tried again: descriptors may be free in a moment, and a log that was
-    /// moved meanwhile is whole in its new directory.
-    fn not_read(&self, inner: &mut Inner<M>, now_ms: u64, error: &LoadError) {
+    /// Handles a failed load. Corruption is permanent. Any other error is retried after a backoff: file descriptors may become
+    /// free, and a log that was moved during the read is intact in its new directory.
+    fn load_failed(&self, inner: &mut Inner<M>, now_ms: u64, error: &LoadError) {
         let (partition, topic) = (self.partition.index(), M::TOPIC);
         if error.is_damage() {
-            inner.status = Status::Broken;
+            inner.status = Status::Corrupt;
             tracing::error!(topic, partition, %error, "cannot load the coordinator partition: its groups or transactions are unavailable");
             return;
         }
@@ -217,11 +221,12 @@ impl<M: Machine> Cell<M> {
             tracing::error!(topic, partition, %error, "cannot load the coordinator partition; retrying, and its groups or transactions are unavailable until then");
         }
         inner.status = Status::Failed;
-        // The jitter only shortens the pause: a longer one would miss its poll, and wait for the next.
+        // The jitter only shortens the backoff. A longer one would miss the timer task's next poll, and wait for the one after
+        // it.
         let pause = BACKOFF.pause(inner.load_failures, rand::random::<u32>() / 2);
         inner.load_failures = inner.load_failures.saturating_add(1);
-        inner.again_ms = now_ms + pause.as_millis() as u64;
-        self.failed.notify_one();
+        inner.retry_at_ms = now_ms + pause.as_millis() as u64;
+        self.timer_wakeup.notify_one();
     }
 }
 

@@ -1,4 +1,4 @@
-//! Answers that wait until what they rest on is on the disk, and on that of the replicas in sync.
+//! Delays a coordinator's response until the records that it depends on are on the disks of all in-sync replicas.
 
 use std::sync::Arc;
 
@@ -8,82 +8,84 @@ use crate::coordinator::machine::{Machine, Unserved};
 use crate::partition::NotDurable;
 
 impl<M: Machine> Cell<M> {
-    /// Gives an answer that wrote nothing, once what it rests on is committed. That takes no `min.insync.replicas`: a
-    /// client that only reads, and says that it is there, goes on while they are missing.
+    /// Returns the response of an operation that wrote nothing, once the records below `until` are committed. This does not
+    /// require `min.insync.replicas`, so reads and heartbeats continue while the ISR is too small.
     pub(in crate::coordinator) fn when_committed<T: Send + 'static, E: From<Unserved> + Send + 'static>(
         self: &Arc<Cell<M>>,
         until: i64,
-        answer: Result<T, E>,
+        response: Result<T, E>,
     ) -> Outcome<Result<T, E>> {
-        self.when(until, answer, |why| match why {
-            // It is told only of what all replicas in sync have: there are too few of them for the next write.
-            Missing::Replicas(_) => None,
-            Missing::Time => Some(Unserved::Loading),
+        self.when(until, response, |failure| match failure {
+            // This failure means that the whole ISR has the records, and is only too small for new writes.
+            WaitFailure::TooFewReplicas(_) => None,
+            WaitFailure::TimedOut => Some(Unserved::Loading),
         })
     }
 
-    /// Gives the answer once everything below `until` is durable.
+    /// Returns the response once the records below `until` are durable on an ISR of at least `min.insync.replicas`.
     pub(crate) fn when_durable<T: Send + 'static, E: From<Unserved> + Send + 'static>(
         self: &Arc<Cell<M>>,
         until: i64,
-        answer: Result<T, E>,
+        response: Result<T, E>,
     ) -> Outcome<Result<T, E>> {
-        self.when(until, answer, |why| Some(why.into_unavailable::<M>()))
+        self.when(until, response, |failure| Some(failure.into_unavailable::<M>()))
     }
 
-    /// The same for what is written once and asked for again and again: that replicas have left since is no matter.
+    /// Like [`Cell::when_durable`], but succeeds even if the ISR has become too small. This is for state that is written once
+    /// and requested repeatedly.
     pub(in crate::coordinator) fn when_stored<T: Send + 'static, E: From<Unserved> + Send + 'static>(
         self: &Arc<Cell<M>>,
         until: i64,
-        answer: Result<T, E>,
+        response: Result<T, E>,
     ) -> Outcome<Result<T, E>> {
-        self.when(until, answer, |why| match why {
-            Missing::Replicas(_) => None,
-            Missing::Time => Some(why.into_unavailable::<M>()),
+        self.when(until, response, |failure| match failure {
+            WaitFailure::TooFewReplicas(_) => None,
+            WaitFailure::TimedOut => Some(failure.into_unavailable::<M>()),
         })
     }
 
     fn when<T: Send + 'static, E: From<Unserved> + Send + 'static>(
         self: &Arc<Cell<M>>,
         until: i64,
-        answer: Result<T, E>,
-        otherwise: fn(Missing) -> Option<Unserved>,
+        response: Result<T, E>,
+        error_for: fn(WaitFailure) -> Option<Unserved>,
     ) -> Outcome<Result<T, E>> {
         let epoch = self.epoch();
         if self.partition.is_acknowledged(until, epoch) {
-            return Outcome::Now(answer);
+            return Outcome::Now(response);
         }
-        // The time runs from now on, not from when it is this answer's turn on its connection.
+        // The timeout starts now, not when the connection has sent its earlier responses and polls this one.
         let durable = tokio::time::timeout(self.commit_timeout, self.partition.durable(until, epoch));
         let cell = self.clone();
         Outcome::Later(Box::pin(async move {
-            let missing = match durable.await {
-                Ok(Ok(())) => return answer,
-                Err(_) | Ok(Err(NotDurable::CutOff)) => Missing::Time,
-                Ok(Err(error @ NotDurable::TooFewReplicas { .. })) => Missing::Replicas(error),
-                // The publication of that change stops the machine, whose lock a hung append may hold.
+            let failure = match durable.await {
+                Ok(Ok(())) => return response,
+                Err(_) | Ok(Err(NotDurable::CutOff)) => WaitFailure::TimedOut,
+                Ok(Err(error @ NotDurable::TooFewReplicas { .. })) => WaitFailure::TooFewReplicas(error),
+                // A hung append holds the shard's lock, so do not wait for it. The metadata change that names the new leader
+                // stops the shard.
                 Ok(Err(NotDurable::NotLeader)) if cell.inner.lock_unless_stalled().is_none() => {
                     return Err(Unserved::NotHere.into());
                 }
                 Ok(Err(error)) => return Err(cell.fail(&mut cell.inner.lock(), &error).into()),
             };
-            otherwise(missing).map_or(answer, |error| Err(error.into()))
+            error_for(failure).map_or(response, |error| Err(error.into()))
         }))
     }
 }
 
-/// What an answer waited for in vain.
-enum Missing {
-    Replicas(NotDurable),
-    Time,
+/// Why the records that a response depends on were not acknowledged.
+enum WaitFailure {
+    TooFewReplicas(NotDurable),
+    TimedOut,
 }
 
-impl Missing {
-    /// What is appended stays appended: only the answer is that nobody knows yet.
+impl WaitFailure {
+    /// The retriable error for the response. The records stay in the log, and may still be committed.
     fn into_unavailable<M: Machine>(self) -> Unserved {
         Unserved::Unavailable(match self {
-            Missing::Replicas(error) => error.to_string(),
-            Missing::Time => format!("the replicas of {} did not acknowledge in time", M::TOPIC),
+            WaitFailure::TooFewReplicas(error) => error.to_string(),
+            WaitFailure::TimedOut => format!("the replicas of {} did not acknowledge in time", M::TOPIC),
         })
     }
 }

@@ -1,4 +1,4 @@
-//! How the runtime drives the machine of transactions.
+//! Implements [`Machine`] for the transaction state machine, so that the coordinator runtime can run it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, Ordering};
@@ -18,30 +18,30 @@ use crate::coordinator::machine::{Machine, ReleaseContext, Unserved};
 use crate::coordinator::shards::Cell;
 use crate::partition::Partition;
 
-/// What the partitions of `__transaction_state` share.
+/// The state that all shards of `__transaction_state` on this broker share.
 pub(crate) struct Outside {
-    /// To the task that writes markers.
+    /// Sends decided transactions to the task that writes their markers.
     pub(crate) decided: mpsc::UnboundedSender<Decided>,
     /// The finalized `transaction.version`.
     pub(crate) level: AtomicI16,
-    /// For new ids.
+    /// The memory budget of transactional ids, and the rate-limited log of the requests that it rejects.
     pub(crate) full: Full,
 }
 
-/// A transaction whose end is decided.
+/// A transaction that is decided to commit or abort, and whose markers must be sent.
 pub(crate) struct Decided {
     pub(crate) ending: Ending,
-    /// Where that is written.
+    /// The shard whose log stores the decision.
     pub(crate) cell: Arc<Cell<Shard>>,
-    /// It holds once everything below this offset is durable and replicated.
+    /// The decision is final once the records below this offset are durable and replicated.
     pub(crate) until: i64,
 }
 
 impl From<Unserved> for TxnError {
-    fn from(why: Unserved) -> TxnError {
-        match why {
+    fn from(cause: Unserved) -> TxnError {
+        match cause {
             Unserved::Loading => TxnError::LoadInProgress,
-            Unserved::Unavailable(why) => TxnError::NotAvailable(why),
+            Unserved::Unavailable(cause) => TxnError::NotAvailable(cause),
             Unserved::NotHere => TxnError::NotCoordinator,
         }
     }
@@ -52,9 +52,9 @@ impl Machine for Shard {
     type Config = TxnConfig;
     type Effects = Effects;
     type Step<'a> = Step<'a>;
-    /// The id whose transaction may take no longer.
+    /// A timer is identified by the transactional id whose transaction it times out.
     type Timer = TransactionalId;
-    type Beside = ();
+    type PerShard = ();
     type Outside = Outside;
     type Error = TxnError;
 
@@ -62,18 +62,19 @@ impl Machine for Shard {
         Shard::written_up_to(end_offset)
     }
 
-    /// A record that cannot be read stops the partition: a transaction that is forgotten would never end.
+    /// A record that cannot be decoded fails the load of the partition, because skipping it could leave a transaction open
+    /// forever.
     fn apply(&mut self, batch: &Batch) -> Result<(), String> {
-        let mut refused = Ok(());
+        let mut result = Ok(());
         load::each(batch, |entry| {
             let Entry::Record(offset, record) = entry else { return };
             match Record::decode(record.key.unwrap_or_default(), record.value) {
-                Ok(Some(known)) => Shard::apply(self, known),
+                Ok(Some(decoded)) => Shard::apply(self, decoded),
                 Ok(None) => {}
-                Err(error) => refused = Err(format!("the record at offset {offset}: {error}")),
+                Err(error) => result = Err(format!("the record at offset {offset}: {error}")),
             }
         })?;
-        refused
+        result
     }
 
     fn attach(&mut self, outside: &Outside) {
@@ -88,8 +89,8 @@ impl Machine for Shard {
         Shard::depends_on(self, id)
     }
 
-    fn expire(&mut self, after: Option<Arc<str>>, most: usize, step: &mut Step<'_>) -> Option<Arc<str>> {
-        Shard::expire(self, after, most, step)
+    fn expire(&mut self, after: Option<Arc<str>>, max_ids: usize, step: &mut Step<'_>) -> Option<Arc<str>> {
+        Shard::expire(self, after, max_ids, step)
     }
 
     fn config(config: &Arc<Config>, partition: &Partition, outside: &Outside) -> TxnConfig {
@@ -139,17 +140,17 @@ impl Machine for Shard {
         effects.timers.drain(..).map(|change| (change.key, change.after_ms))
     }
 
-    fn release(&self, effects: Effects, place: ReleaseContext<'_, Shard>) {
-        // Expiry writes tombstones too, but not in the step of a request.
-        if !place.key.is_empty()
+    fn release(&self, effects: Effects, context: ReleaseContext<'_, Shard>) {
+        // A tombstone in the step of a request is an eviction. Expiry writes tombstones too, but its steps have an empty key.
+        if !context.key.is_empty()
             && let Some(evicted) = effects.records.first().filter(|record| record.value.is_none())
         {
-            place.outside.full.log_eviction(&evicted.id);
+            context.outside.full.log_eviction(&evicted.id);
         }
         for ending in effects.endings {
             let until = self.depends_on(&ending.id);
-            // Nobody listens while the broker stops; the next coordinator goes on with it.
-            let _ = place.outside.decided.send(Decided { ending, cell: place.cell.clone(), until });
+            // The send fails only during shutdown. The next coordinator then sends the markers.
+            let _ = context.outside.decided.send(Decided { ending, cell: context.cell.clone(), until });
         }
     }
 

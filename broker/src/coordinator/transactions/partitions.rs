@@ -1,4 +1,4 @@
-//! The partitions of a transaction: added to it, or looked for in it.
+//! Adds partitions to a transaction, or verifies that it contains them.
 
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::metadata::deleted_topics;
@@ -10,20 +10,20 @@ use jackdaw_protocol::messages::ResponseError;
 use super::Transactions;
 use crate::coordinator::outcome::Outcome;
 
-/// Why a partition is not part of a transaction.
+/// Why a partition was not added to a transaction, or failed its verification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NotAdded {
-    /// The coordinator refuses.
-    Refused(TxnError),
-    /// There is no such partition, or clients may not write to it.
+    /// The coordinator's state machine rejected the request.
+    Rejected(TxnError),
+    /// The partition does not exist, or the client may not write to it.
     NoPartition(ResponseError),
-    /// Others are missing, so none was added.
+    /// The partition itself may be valid, but another partition of the request is not, so none was added.
     NotAttempted,
 }
 
 impl Transactions {
-    /// Adds partitions to a transaction that this broker coordinates, or only says whether they belong to it: a result for each, in
-    /// the order asked.
+    /// Adds partitions to a transaction that this broker coordinates, or with `verify_only` checks that it contains them.
+    /// Returns one result for each partition, in order.
     pub(crate) fn add_or_verify_partitions(
         &self,
         image: &Image,
@@ -34,17 +34,18 @@ impl Transactions {
         verify_only: bool,
     ) -> Outcome<Vec<Result<(), NotAdded>>> {
         let count = partitions.len();
-        let refused = move |error| vec![Err(NotAdded::Refused(error)); count];
+        let rejected = move |error| vec![Err(NotAdded::Rejected(error)); count];
         if verify_only {
-            // The leader may know of an undeletion first. This coordinator would send it no marker.
+            // The leader may have learned of a topic's undeletion before this coordinator, which would send that topic no
+            // marker.
             let is_deleted =
                 |name: &str| image.topic(name).is_none() && deleted_topics::named(image, name).next().is_some();
             if deleted_topics::has_any(image) && partitions.iter().any(|it| is_deleted(&it.topic)) {
                 return Outcome::Now(vec![Err(NotAdded::NotAttempted); count]);
             }
-            return self.verify_partitions(id, producer, &partitions).map(move |answer| match answer {
-                Ok(verified) => verified.into_iter().map(|one| one.map_err(NotAdded::Refused)).collect(),
-                Err(error) => refused(error),
+            return self.verify_partitions(id, producer, &partitions).map(move |result| match result {
+                Ok(verified) => verified.into_iter().map(|one| one.map_err(NotAdded::Rejected)).collect(),
+                Err(error) => rejected(error),
             });
         }
         let from_client = version < TxnVersion::V2;
@@ -55,15 +56,15 @@ impl Transactions {
             return Outcome::Now(missing.into_iter().map(result).collect());
         }
         let added = self.add_partitions_to_txn(id, producer, partitions, version);
-        added.map(move |answer| answer.map_or_else(refused, |()| vec![Ok(()); count]))
+        added.map(move |result| result.map_or_else(rejected, |()| vec![Ok(()); count]))
     }
 }
 
-/// Why a partition can be in no transaction, if so.
+/// The error for a partition that cannot be added to any transaction; `None` if it can be added.
 pub fn missing(image: &Image, topic: &str, index: i32, from_client: bool) -> Option<ResponseError> {
-    let known = image.topic(topic).map_or(0, |known| known.partitions.len());
-    if usize::try_from(index).is_ok_and(|index| index < known) {
-        // Offsets have requests of their own.
+    let partitions = image.topic(topic).map_or(0, |topic_image| topic_image.partitions.len());
+    if usize::try_from(index).is_ok_and(|index| index < partitions) {
+        // Clients may not add internal topics directly. They add `__consumer_offsets` with AddOffsetsToTxn.
         return (from_client && is_internal(topic)).then_some(ResponseError::TopicAuthorizationFailed);
     }
     Some(ResponseError::UnknownTopicOrPartition)

@@ -41,7 +41,7 @@ impl Machine for Shard {
     type Effects = Vec<Record>;
     type Step<'a> = Step<'a>;
     type Timer = Infallible;
-    type Beside = ();
+    type PerShard = ();
     type Outside = Outside;
     type Error = StateError;
 

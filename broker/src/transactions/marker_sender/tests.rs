@@ -15,15 +15,15 @@ use jackdaw_storage::TxnCheck;
 use uuid::Uuid;
 
 use super::*;
-use crate::coordinator::verification_state::Question;
+use crate::coordinator::verification_state::PendingWrite;
 use crate::partition::Flusher;
 use crate::partition::Records;
 use crate::testing::TestBroker;
 use crate::transactions::verification;
 
-/// The leader of the partition, as the coordinator knows it.
+/// The id under which the partition's leader is registered in the coordinator's metadata.
 const LEADER: i32 = 12;
-/// In sync by the metadata, and never asks for records.
+/// The id of a follower that is in the ISR, but never fetches.
 const SILENT: i32 = 11;
 
 fn created(name: &str, replicas: Vec<i32>, configs: Configs) -> Record {
@@ -36,7 +36,7 @@ fn change(test: &TestBroker, broker: [Record; 2], topics: Vec<Record>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_marker_that_waits_for_a_replica_keeps_no_question_about_another_transaction_waiting() {
+async fn a_marker_that_waits_for_a_replica_does_not_delay_the_verification_of_another_transaction() {
     let (coordinator, leader) = (TestBroker::start(&[]).await, TestBroker::start(&[]).await);
     // The leader also coordinates transactions.
     let find = || FindCoordinatorRequest::default().with_key_type(1).with_key("txn".into());
@@ -61,14 +61,14 @@ async fn a_marker_that_waits_for_a_replica_keeps_no_question_about_another_trans
     let marker =
         Marker { producer_id: 7, producer_epoch: 0, coordinator_epoch: 0, commit: true, transaction_version: 0 };
     let log = leader.broker().topics.find("t", 0).unwrap().log().clone();
-    let mut told = pin!(tell_elsewhere(coordinator.broker(), LEADER, marker, &partitions));
+    let mut sending = pin!(send_to_peer(coordinator.broker(), LEADER, marker, &partitions));
     while log.log_end_offset() == 0 {
         tokio::select! {
-            _ = &mut told => panic!("the marker waits for no replica"),
+            _ = &mut sending => panic!("the marker waits for no replica"),
             () = tokio::time::sleep(Duration::from_millis(1)) => {}
         }
     }
-    let question = Question {
+    let write = PendingWrite {
         transactional_id: "txn".into(),
         producer_id: 8,
         producer_epoch: 0,
@@ -77,15 +77,15 @@ async fn a_marker_that_waits_for_a_replica_keeps_no_question_about_another_trans
     };
     tokio::select! {
         biased;
-        _ = &mut told => panic!("the marker was answered first"),
-        verdicts = verification::ask(coordinator.broker(), &question) => {
+        _ = &mut sending => panic!("the marker got its response first"),
+        verdicts = verification::verify(coordinator.broker(), &write) => {
             assert_eq!(verdicts, [Err(ResponseError::InvalidProducerIdMapping)]);
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_same_epoch() {
+async fn an_outdated_marker_task_does_not_end_the_next_transaction_of_the_same_epoch() {
     let test = TestBroker::start(&[]).await;
     test.create(TRANSACTION_STATE, 1, &[]);
     test.create("t", 1, &[]);
@@ -116,11 +116,11 @@ async fn the_task_of_an_earlier_end_does_not_end_the_next_transaction_of_the_sam
         number: 0,
     };
     let cell = transactions.shards.cell(&id).unwrap();
-    end(transactions.shards.clone(), broker.clone(), Decided { ending, cell, until: 0 }).await;
-    assert_eq!(partition.log().producers().remove(0).txn_start_offset, Some(0), "it is open");
+    send_markers(transactions.shards.clone(), broker.clone(), Decided { ending, cell, until: 0 }).await;
+    assert_eq!(partition.log().producers().remove(0).txn_start_offset, Some(0), "the transaction is still open");
 }
 
-/// Calls `run` while the most requests that may wait for the directory do so.
+/// Calls `run` while all slots for requests that wait for the log directory are occupied.
 fn with_all_waiters_busy(flusher: &Flusher, run: &mut dyn FnMut() -> bool) -> bool {
     let result = flusher.queue().try_wait(|| with_all_waiters_busy(flusher, run));
     result.unwrap_or_else(run)
@@ -138,7 +138,7 @@ async fn markers_are_not_abandoned_while_the_coordinators_disk_is_slow() {
     let (partitions, version) = (Vec::new(), TxnVersion::V0);
     let ending = Ending { id, producer_id, producer_epoch, commit: true, partitions, version, number: 0 };
     let decided = Decided { ending, cell: cell.clone(), until: 0 };
-    let mut task = pin!(end(transactions.shards.clone(), broker.clone(), decided));
+    let mut task = pin!(send_markers(transactions.shards.clone(), broker.clone(), decided));
     let has_returned = {
         let _appending = cell.ready().unwrap();
         with_all_waiters_busy(&cell.partition.flusher(), &mut || task.as_mut().now_or_never().is_some())

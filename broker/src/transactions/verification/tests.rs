@@ -7,8 +7,8 @@ use jackdaw_protocol::messages::add_partitions_to_txn_response::{
 
 use super::*;
 
-fn question(id: &str, partitions: &[(&str, i32)]) -> Question {
-    Question {
+fn write(id: &str, partitions: &[(&str, i32)]) -> PendingWrite {
+    PendingWrite {
         transactional_id: id.into(),
         producer_id: 7,
         producer_epoch: 1,
@@ -18,14 +18,14 @@ fn question(id: &str, partitions: &[(&str, i32)]) -> Question {
 }
 
 fn waiting(id: &str) -> Waiting {
-    Waiting { question: question(id, &[("t", 0)]), answer: oneshot::channel().0 }
+    Waiting { write: write(id, &[("t", 0)]), response: oneshot::channel().0 }
 }
 
 #[test]
 fn a_request_names_each_transaction_once() {
     let mut queue: Vec<Waiting> = ["a", "b", "a", "c", "a"].into_iter().map(waiting).collect();
-    let ids = |asked: Vec<Waiting>| -> Vec<String> {
-        asked.iter().map(|waiting| waiting.question.transactional_id.to_string()).collect()
+    let ids = |queued: Vec<Waiting>| -> Vec<String> {
+        queued.iter().map(|waiting| waiting.write.transactional_id.to_string()).collect()
     };
     assert_eq!(ids(take_distinct(&mut queue)), ["a", "b", "c"]);
     assert_eq!(ids(take_distinct(&mut queue)), ["a"]);
@@ -34,11 +34,11 @@ fn a_request_names_each_transaction_once() {
 }
 
 #[test]
-fn verdicts_come_in_the_order_of_the_question_and_none_is_made_up() {
-    let (one, other) = (question("a", &[("u", 1), ("t", 0), ("u", 0)]), question("b", &[("t", 0)]));
-    let asked = request(&[&one, &other]);
-    assert!(asked.transactions.iter().all(|transaction| transaction.verify_only));
-    assert_eq!(asked.transactions[0].topics.len(), 2, "each topic once");
+fn verdicts_are_in_the_order_of_the_partitions_and_a_missing_one_is_an_error() {
+    let (one, other) = (write("a", &[("u", 1), ("t", 0), ("u", 0)]), write("b", &[("t", 0)]));
+    let request = request(&[&one, &other]);
+    assert!(request.transactions.iter().all(|transaction| transaction.verify_only));
+    assert_eq!(request.transactions[0].topics.len(), 2, "each topic once");
     let result = |index, error: Option<ResponseError>| {
         let code = error.map_or(0, |error| error.code());
         AddPartitionsToTxnPartitionResult::default().with_partition_index(index).with_partition_error_code(code)
@@ -52,19 +52,19 @@ fn verdicts_come_in_the_order_of_the_question_and_none_is_made_up() {
         topic("u", vec![result(0, Some(ResponseError::TransactionAbortable)), result(1, None)]),
     ];
     let id = TransactionalId(StrBytes::from_string("a".to_owned()));
-    let answered = AddPartitionsToTxnResult::default().with_transactional_id(id).with_topic_results(topics);
-    let answer = AddPartitionsToTxnResponse::default().with_results_by_transaction(vec![answered]);
-    let verdicts = read(answer, &[&one, &other]);
+    let transaction = AddPartitionsToTxnResult::default().with_transactional_id(id).with_topic_results(topics);
+    let response = AddPartitionsToTxnResponse::default().with_results_by_transaction(vec![transaction]);
+    let verdicts = read(response, &[&one, &other]);
     assert_eq!(verdicts[0], [Ok(()), Ok(()), Err(ResponseError::TransactionAbortable)]);
     assert_eq!(verdicts[1], [Err(ResponseError::NetworkException)]);
 }
 
 #[test]
-fn a_busy_coordinator_is_asked_again_as_often_and_as_long_as_is_set() {
-    let patience = Patience::of(&config(&[
+fn retries_use_the_configured_backoff_and_maximum_duration() {
+    let policy = RetryPolicy::of(&config(&[
         ("add.partitions.to.txn.retry.backoff.ms", "7"),
         ("add.partitions.to.txn.retry.backoff.max.ms", "50"),
     ]));
     let ms = Duration::from_millis;
-    assert_eq!((patience.pause_after(ms(49)), patience.pause_after(ms(50))), (Some(ms(7)), None));
+    assert_eq!((policy.pause_after(ms(49)), policy.pause_after(ms(50))), (Some(ms(7)), None));
 }

@@ -2,19 +2,19 @@
 
 use super::*;
 
-/// All records of `__transaction_state` that Apache Kafka 2.8.2 and 4.3.1 wrote for the same history, each line with release,
-/// key and value: two transactions of one producer, an open one that a second producer took over, one that took too long,
-/// and the end of all ids.
-const KAFKAS: &str = include_str!("../../../tests/fixtures/transaction-state-kafka.txt");
+/// The records of `__transaction_state` that Apache Kafka 2.8.2 and 4.3.1 wrote for the same history. Each line has the
+/// release, the key and the value. The history has two transactions of one producer, one whose producer is fenced, one that
+/// times out, and the expiry of all ids.
+const KAFKA_RECORDS: &str = include_str!("../../../tests/fixtures/transaction-state-kafka.txt");
 
 fn from_hex(text: &str) -> Vec<u8> {
     let pairs = text.as_bytes().chunks_exact(2);
     pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
 }
 
-/// The records of one release, with the bytes of their values.
+/// The records that one Kafka release wrote, each with its encoded value.
 pub(in crate::txn) fn kafka_records(release: &str) -> impl Iterator<Item = (Record, Option<Vec<u8>>)> {
-    let lines = KAFKAS.lines().map(|line| line.split(' ').collect::<Vec<_>>());
+    let lines = KAFKA_RECORDS.lines().map(|line| line.split(' ').collect::<Vec<_>>());
     lines.filter(move |line| line[0] == release).map(|line| {
         let (key, value) = (from_hex(line[1]), (line[2] != "-").then(|| from_hex(line[2])));
         let record = Record::decode(&key, value.as_deref()).unwrap().unwrap();
@@ -24,7 +24,7 @@ pub(in crate::txn) fn kafka_records(release: &str) -> impl Iterator<Item = (Reco
 }
 
 #[test]
-fn every_record_that_kafka_wrote_is_written_by_us_byte_for_byte() {
+fn records_that_kafka_wrote_are_encoded_to_the_same_bytes() {
     for release in ["2.8.2", "4.3.1"] {
         assert_eq!(kafka_records(release).count(), 21);
         for (record, value) in kafka_records(release) {
@@ -32,7 +32,7 @@ fn every_record_that_kafka_wrote_is_written_by_us_byte_for_byte() {
             if partitions.chunk_by(|a, b| a.topic == b.topic).count() < 2 {
                 assert_eq!(record.value(), value, "{record:?}");
             } else {
-                // Kafka's topics are in no order.
+                // Kafka does not sort the topics, so only the lengths can be compared.
                 assert_eq!(record.value().map(|ours| ours.len()), value.map(|kafkas| kafkas.len()));
             }
         }
@@ -73,24 +73,24 @@ fn values_survive_the_round_trip_in_both_forms() {
 }
 
 #[test]
-fn no_truncated_or_inflated_value_is_read_or_reserves_memory() {
+fn truncated_values_are_rejected_and_corrupt_lengths_do_not_panic() {
     for is_flexible in [true, false] {
         let bytes = TransactionValue { is_flexible, ..value() }.encode();
         for end in 0..bytes.len() {
             assert!(TransactionValue::decode(&bytes[..end]).is_err(), "{end} of {}", bytes.len());
         }
         for at in 0..bytes.len() {
-            let mut broken = bytes.clone();
-            broken[at..].fill(0x7f);
-            let _ = TransactionValue::decode(&broken);
-            broken[at..].fill(0xff);
-            let _ = TransactionValue::decode(&broken);
+            let mut corrupt = bytes.clone();
+            corrupt[at..].fill(0x7f);
+            let _ = TransactionValue::decode(&corrupt);
+            corrupt[at..].fill(0xff);
+            let _ = TransactionValue::decode(&corrupt);
         }
     }
 }
 
 #[test]
-fn unknown_versions_and_states_are_refused_and_unknown_kinds_of_records_are_left_out() {
+fn unknown_versions_and_states_are_rejected_and_unknown_key_types_are_skipped() {
     assert_eq!(TransactionValue::decode(&[0, 2]), Err(RecordError::UnknownVersion(2)));
     let mut dead = value().encode();
     dead[16] = 6;

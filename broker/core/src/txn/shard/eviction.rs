@@ -18,29 +18,30 @@ use crate::txn::records::Record;
 use crate::txn::transaction::Transaction;
 use crate::txn::{Step, TransactionalId, TxnError};
 
-/// An id with its entries in both maps of the shard.
+/// The estimated memory of an id without its name, including its entries in the shard's map and eviction queue.
 const ID_BYTES: usize = 432;
-/// A partition of a transaction, with its copy in the list of pending markers.
+/// The estimated memory of one partition of a transaction, including its copy in the list of pending markers.
 const PARTITION_BYTES: usize = 48;
-/// The ids that one call checks for adoption, under the lock of the shard.
+/// The number of ids that one call checks for adoption. It is limited because the caller holds the shard's lock.
 const ADOPTION_BATCH: usize = 128;
-/// The principal of ids without an owner. The name of a real one contains a colon.
+/// The placeholder principal of ids without an owner. It matches no real principal, whose name contains a colon.
 pub(super) const UNKNOWN: &str = "(unknown)";
 
-/// Ids by [`Entry::queued_ms`].
+/// An eviction queue: the ids of one principal, sorted by [`Entry::queued_ms`].
 pub(super) type Queue = BTreeSet<(i64, TransactionalId)>;
 
-/// The principal that requests an id. Without one, no share applies, and the id has no owner.
+/// The principal that initializes a transactional id. For a request without one, no per-principal limit applies, and the id has
+/// no owner.
 #[derive(Clone, Copy)]
 pub struct Requester<'a> {
-    /// Its name.
+    /// The name of the principal.
     pub principal: &'a str,
-    /// Whether it has permission to write a transactional id.
+    /// Returns whether the principal has the Write permission on a transactional id.
     pub may_write: &'a (dyn Fn(&str) -> bool + Sync),
 }
 
 impl Requester<'_> {
-    /// Checks that a new id fits into its share.
+    /// Checks that a new id fits into this principal's share of `budget`.
     pub fn check(&self, budget: &Budget, id: &str) -> Result<(), OverBudget> {
         budget.check_share(self.principal, Usage::stored(stored_bytes(id)))
     }
@@ -73,7 +74,8 @@ impl Shard {
         self.account.attach(budget);
     }
 
-    /// Adopts and evicts ids for a new one that belongs to any shard of the budget. Returns whether that made progress.
+    /// Frees memory in this shard for a new `id`, which may belong to another shard of the same budget: adopts ids for
+    /// `requester`, and evicts one of its idle ids. Returns whether the id fits or the call made progress.
     pub fn release_for(&mut self, requester: Option<Requester<'_>>, id: &str, step: &mut Step) -> bool {
         let has_scanned = requester.is_some_and(|requester| self.adopt(requester));
         self.fits(requester, id) || self.evict_idle(principal_of(requester), id.len(), step) > 0 || has_scanned
@@ -87,13 +89,13 @@ impl Shard {
             && let Some(id) = self.oldest_evictable(principal, step)
         {
             released += stored_bytes(&id);
-            self.forget(&id);
+            self.remove(&id);
             step.effects.records.push(Record { id, value: None });
         }
         released
     }
 
-    /// Whether [`Shard::make_space_for`] has a chance to succeed. Evicts nothing.
+    /// Whether [`Shard::make_space_for`] may succeed: the id fits, or `requester` has an id to evict. Evicts nothing.
     pub(super) fn may_admit(&mut self, requester: Option<Requester<'_>>, id: &str, step: &Step) -> bool {
         if self.fits(requester, id) {
             return true;
@@ -104,7 +106,8 @@ impl Shard {
         self.oldest_evictable(principal_of(requester), step).is_some()
     }
 
-    /// Admits a new id if it fits or replaces idle ids. It evicts up to twice its size, so usage above the limit shrinks.
+    /// Frees memory for a new id that does not fit, by evicting idle ids of `requester`. Evicts up to twice the id's size, so
+    /// that a usage above the limit shrinks.
     pub(super) fn make_space_for(
         &mut self,
         requester: Option<Requester<'_>>,
@@ -122,8 +125,8 @@ impl Shard {
         Ok(())
     }
 
-    /// Checks that the transaction of `id` may grow by `bytes`. Other brokers add partitions on behalf of producers, so the
-    /// share is that of the id's owner. All ids without an owner have one share.
+    /// Checks that the transaction of `id` may use `bytes` more memory. The limit is the share of the id's owner, not of the
+    /// caller, because other brokers add partitions on behalf of producers. All ids without an owner have one common share.
     pub(super) fn check_partitions(&mut self, id: &str, bytes: usize) -> Result<(), TxnError> {
         let entry = self.ids.get_mut(id).ok_or(TxnError::InvalidProducerIdMapping)?;
         let budget = self.account.budget();
@@ -132,7 +135,7 @@ impl Shard {
     }
 
     pub(super) fn set_owner(&mut self, id: &str, principal: &str) {
-        // The caller's copy of the id may be another allocation.
+        // Use the map's key, so that the queue shares its allocation instead of keeping the caller's copy.
         let Some(id) = self.ids.get_key_value(id).map(|(id, _)| id.clone()) else { return };
         let Some(entry) = self.ids.get_mut(&id).filter(|entry| entry.principal() != principal) else { return };
         let previous = entry.owner.replace(self.account.budget().claim(principal, entry.charged));
@@ -151,7 +154,8 @@ impl Shard {
         }
     }
 
-    /// Checks the next ids without an owner, the oldest first. Returns whether there were any.
+    /// Scans the next batch of ids without an owner, oldest first, and assigns those that the principal may write to it.
+    /// Returns false if no id was left to scan.
     fn adopt(&mut self, Requester { principal, may_write }: Requester<'_>) -> bool {
         let Some(queue) = self.queues.get(UNKNOWN) else { return false };
         let after = self.adoption_cursors.get(principal).cloned().map_or(Bound::Unbounded, Bound::Excluded);
@@ -179,7 +183,7 @@ impl Shard {
             let entry = self.ids.get_mut(&id)?;
             let used_ms = match entry.transaction.is_idle() {
                 true => entry.transaction.value.updated_ms,
-                // This is after the cutoff, so the loop does not reach the id again.
+                // An id with an unfinished transaction is requeued after the cutoff, so this loop does not reach it again.
                 false => step.now_ms + 1,
             };
             if used_ms <= queued_ms {

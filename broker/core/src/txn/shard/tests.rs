@@ -10,10 +10,10 @@ mod budget;
 
 const BOTH: [TxnVersion; 2] = [TxnVersion::V0, TxnVersion::V2];
 const P: (&str, i32) = ("orders", 0);
-/// The last epoch that a producer can have.
+/// The highest epoch that the coordinator assigns to a producer.
 const LAST: i16 = i16::MAX - 1;
 
-/// An id whose producer has this epoch.
+/// A shard with one transactional id in this epoch, and that id's producer id and epoch.
 fn with_epoch(version: TxnVersion, epoch: i16) -> (World, (i64, i16)) {
     let mut world = World::new(version);
     world.init(None).unwrap();
@@ -50,7 +50,7 @@ fn a_transaction_ends_when_all_its_partitions_have_their_marker() {
 }
 
 #[test]
-fn the_same_history_leaves_the_records_that_kafka_left() {
+fn the_same_history_writes_the_same_records_as_kafka() {
     for (version, release) in [(TxnVersion::V0, "2.8.2"), (TxnVersion::V2, "4.3.1")] {
         let mut world = World::new(version);
         (world.next_producer_id, world.timeout_ms) = (-1, 30_000);
@@ -64,14 +64,14 @@ fn the_same_history_leaves_the_records_that_kafka_left() {
         world.add(producer, &[("__consumer_offsets", 0)]).unwrap();
         world.end(producer, false).unwrap();
         world.write_markers();
-        // A second producer takes an open transaction over.
+        // A second producer fences one that has an open transaction.
         world.id = "till-2".into();
         producer = world.init(None).unwrap();
         world.add(producer, &[("orders", 1)]).unwrap();
         assert_eq!(world.init(None), Err(TxnError::ConcurrentTransactions));
         world.write_markers();
         world.init(None).unwrap();
-        // One takes too long.
+        // A transaction times out.
         (world.id, world.timeout_ms) = ("till-3".into(), 1_000);
         producer = world.init(None).unwrap();
         world.add(producer, &[("orders", 1)]).unwrap();
@@ -97,16 +97,16 @@ fn the_same_history_leaves_the_records_that_kafka_left() {
 }
 
 #[test]
-fn who_owns_no_id_or_another_one_is_refused() {
+fn a_wrong_producer_id_or_epoch_is_rejected() {
     for version in BOTH {
         let mut world = World::new(version);
         assert_eq!(world.add((1, 0), &[P]), Err(TxnError::InvalidProducerIdMapping));
         assert_eq!(world.end((1, 0), true), Err(TxnError::InvalidProducerIdMapping));
         assert_eq!(world.verify((1, 0), P), Err(TxnError::InvalidProducerIdMapping));
         let (producer_id, epoch) = world.init(None).unwrap();
-        for stranger in [(producer_id + 1, epoch), (producer_id - 1, epoch)] {
-            assert_eq!(world.add(stranger, &[P]), Err(TxnError::InvalidProducerIdMapping));
-            assert_eq!(world.end(stranger, false), Err(TxnError::InvalidProducerIdMapping));
+        for other in [(producer_id + 1, epoch), (producer_id - 1, epoch)] {
+            assert_eq!(world.add(other, &[P]), Err(TxnError::InvalidProducerIdMapping));
+            assert_eq!(world.end(other, false), Err(TxnError::InvalidProducerIdMapping));
         }
         for stale in [(producer_id, epoch - 1), (producer_id, epoch + 1)] {
             assert_eq!(world.add(stale, &[P]), Err(TxnError::ProducerFenced));
@@ -117,7 +117,7 @@ fn who_owns_no_id_or_another_one_is_refused() {
 }
 
 #[test]
-fn a_request_that_makes_no_sense_is_refused_and_leaves_nothing() {
+fn an_invalid_timeout_or_id_is_rejected_and_stores_nothing() {
     let mut world = World::new(TxnVersion::V2);
     world.timeout_ms = 900_001;
     let too_long = TxnError::InvalidTransactionTimeout { got: 900_001, max: 900_000 };
@@ -135,7 +135,7 @@ fn a_request_that_makes_no_sense_is_refused_and_leaves_nothing() {
 }
 
 #[test]
-fn a_second_producer_takes_the_id_over_and_aborts_what_is_open() {
+fn a_second_producer_fences_the_first_and_aborts_its_transaction() {
     for version in BOTH {
         let mut world = World::new(version);
         let zombie = world.init(None).unwrap();
@@ -157,14 +157,14 @@ fn a_second_producer_takes_the_id_over_and_aborts_what_is_open() {
 }
 
 #[test]
-fn a_producer_goes_on_with_the_epoch_it_has_and_may_ask_twice() {
+fn a_producer_bumps_its_own_epoch_and_may_retry_the_request() {
     for version in BOTH {
         let mut world = World::new(version);
         let first = world.init(None).unwrap();
         let second = world.init(Some(first)).unwrap();
         assert_eq!(second, (101, 1));
-        assert_eq!(world.init(Some(first)), Ok(second), "the answer was lost");
-        assert_eq!(world.init(Some(first)), Ok(second), "again");
+        assert_eq!(world.init(Some(first)), Ok(second), "a retry after a lost response");
+        assert_eq!(world.init(Some(first)), Ok(second), "a second retry");
         world.init(None).unwrap();
         assert_eq!(world.init(Some(first)), Err(TxnError::ProducerFenced));
         assert_eq!(world.init(Some(second)), Err(TxnError::ProducerFenced));
@@ -173,19 +173,19 @@ fn a_producer_goes_on_with_the_epoch_it_has_and_may_ask_twice() {
 }
 
 #[test]
-fn when_epochs_run_out_the_next_producer_id_takes_over() {
+fn init_returns_a_new_producer_id_when_the_epochs_are_exhausted() {
     for version in BOTH {
         let (mut world, last) = with_epoch(version, LAST);
         assert_eq!(world.init(Some(last)), Ok((102, 0)));
-        assert_eq!(world.init(Some(last)), Ok((102, 0)), "the answer was lost");
-        assert_eq!(world.init(Some(last)), Ok((102, 0)), "again");
+        assert_eq!(world.init(Some(last)), Ok((102, 0)), "a retry after a lost response");
+        assert_eq!(world.init(Some(last)), Ok((102, 0)), "a second retry");
         assert_eq!(world.init(None), Ok((102, 1)));
         assert_eq!(world.init(Some(last)), Err(TxnError::ProducerFenced));
     }
 }
 
 #[test]
-fn an_end_that_uses_up_the_last_epoch_answers_with_the_next_producer_id() {
+fn end_txn_in_the_last_epoch_returns_a_new_producer_id() {
     for crashes in [false, true] {
         let (mut world, last) = with_epoch(TxnVersion::V2, LAST);
         world.add(last, &[P]).unwrap();
@@ -197,7 +197,7 @@ fn an_end_that_uses_up_the_last_epoch_answers_with_the_next_producer_id() {
         assert_eq!(world.end(last, true), Err(TxnError::ConcurrentTransactions));
         let endings = world.write_markers();
         assert_eq!((endings[0].producer_id, endings[0].producer_epoch), (101, i16::MAX));
-        assert_eq!(world.end(last, true), Ok((102, 0)), "the answer was lost");
+        assert_eq!(world.end(last, true), Ok((102, 0)), "a retry after a lost response");
         assert_eq!(world.end(last, false), Err(TxnError::InvalidTxnState));
         world.add((102, 0), &[P]).unwrap();
         assert_eq!(world.end(last, true), Err(TxnError::InvalidProducerIdMapping));
@@ -205,7 +205,7 @@ fn an_end_that_uses_up_the_last_epoch_answers_with_the_next_producer_id() {
 }
 
 #[test]
-fn a_transaction_that_takes_too_long_is_taken_away_and_aborted() {
+fn a_transaction_that_times_out_is_aborted_and_its_producer_is_fenced() {
     let mut world = World::new(TxnVersion::V0);
     let producer = world.init(None).unwrap();
     world.add(producer, &[P]).unwrap();
@@ -226,13 +226,13 @@ fn a_transaction_that_takes_too_long_is_taken_away_and_aborted() {
 }
 
 #[test]
-fn a_transaction_that_took_too_long_in_the_last_epoch_goes_on_with_the_next_producer_id() {
+fn a_producer_gets_a_new_producer_id_after_a_timeout_in_the_last_epoch() {
     let (mut world, last) = with_epoch(TxnVersion::V2, LAST);
     world.add(last, &[P]).unwrap();
     world.time_out();
     world.write_markers();
     assert_eq!(world.end(last, false), Ok((102, 0)));
-    assert_eq!(world.end(last, false), Ok((102, 0)), "the answer was lost");
+    assert_eq!(world.end(last, false), Ok((102, 0)), "a retry after a lost response");
     assert_eq!(world.timers.len(), 0);
 
     let (mut world, last) = with_epoch(TxnVersion::V0, LAST);
@@ -243,20 +243,20 @@ fn a_transaction_that_took_too_long_in_the_last_epoch_goes_on_with_the_next_prod
 }
 
 #[test]
-fn a_producer_that_was_fenced_in_the_last_epoch_asks_again_and_gets_the_next_producer_id() {
+fn init_without_end_txn_returns_a_new_producer_id_after_a_timeout_in_the_last_epoch() {
     let (mut world, producer) = with_epoch(TxnVersion::V2, LAST);
     world.add(producer, &[P]).unwrap();
     world.time_out();
     world.write_markers();
-    // librdkafka sends no EndTxn here.
+    // After a timeout, librdkafka sends InitProducerId without an EndTxn before it.
     let next = world.init(Some(producer)).unwrap();
     assert_eq!(next.1, 0);
     assert_ne!(next.0, producer.0);
-    assert_eq!(world.init(Some(producer)), Ok(next), "its answer was lost");
+    assert_eq!(world.init(Some(producer)), Ok(next), "a retry after a lost response");
 }
 
 #[test]
-fn without_bumps_an_end_can_be_repeated_as_it_was_and_not_otherwise() {
+fn without_epoch_bumps_end_txn_can_be_retried_only_with_the_same_outcome() {
     for commit in [true, false] {
         let mut world = World::new(TxnVersion::V0);
         let producer = world.init(None).unwrap();
@@ -273,7 +273,7 @@ fn without_bumps_an_end_can_be_repeated_as_it_was_and_not_otherwise() {
 }
 
 #[test]
-fn with_bumps_the_last_epoch_repeats_an_end_and_the_new_one_ends_the_next_transaction() {
+fn with_epoch_bumps_the_old_epoch_retries_end_txn_and_the_new_one_ends_the_next_transaction() {
     for commit in [true, false] {
         let mut world = World::new(TxnVersion::V2);
         let old = world.init(None).unwrap();
@@ -282,11 +282,11 @@ fn with_bumps_the_last_epoch_repeats_an_end_and_the_new_one_ends_the_next_transa
         assert_eq!(world.end(old, commit), Err(TxnError::ConcurrentTransactions));
         assert_eq!(world.end(new, false), Err(TxnError::ConcurrentTransactions));
         world.write_markers();
-        assert_eq!(world.end(old, commit), Ok(new), "the answer was lost");
+        assert_eq!(world.end(old, commit), Ok(new), "a retry after a lost response");
         let other = if commit { TxnError::InvalidTxnState } else { TxnError::ProducerFenced };
         assert_eq!(world.end(old, !commit), Err(other));
         assert_eq!(world.end(new, true), Err(TxnError::InvalidTxnState), "nothing is open");
-        assert_eq!(world.end(new, false), Ok((101, 2)), "to be sure");
+        assert_eq!(world.end(new, false), Ok((101, 2)), "an abort needs no open transaction");
         assert_eq!((world.state(), world.endings.len()), (State::CompleteAbort, 0));
         assert_eq!(world.add(new, &[P]), Err(TxnError::ProducerFenced));
     }
@@ -306,14 +306,14 @@ fn a_partition_is_part_of_a_transaction_once_it_is_added() {
     assert_eq!(world.verify(producer, ("orders", 1)), Err(TxnError::TransactionAbortable));
     let written = world.log.len();
     world.add(producer, &[P, P]).unwrap();
-    assert_eq!(world.log.len(), written, "nothing is new");
+    assert_eq!(world.log.len(), written, "adding a partition again writes no record");
     world.end(producer, true).unwrap();
     world.write_markers();
     assert_eq!(world.verify(producer, P), Err(TxnError::TransactionAbortable));
 }
 
 #[test]
-fn a_late_word_about_an_earlier_transaction_of_the_same_epoch_does_not_count() {
+fn a_late_marker_result_does_not_complete_the_next_transaction_of_the_same_epoch() {
     let mut world = World::new(TxnVersion::V0);
     let producer = world.init(None).unwrap();
     world.add(producer, &[P]).unwrap();
@@ -329,7 +329,7 @@ fn a_late_word_about_an_earlier_transaction_of_the_same_epoch_does_not_count() {
 }
 
 #[test]
-fn after_a_restart_open_transactions_have_the_rest_of_their_time_and_decided_ones_get_their_markers() {
+fn a_restart_keeps_the_deadlines_of_open_transactions_and_resends_pending_markers() {
     let mut world = World::new(TxnVersion::V2);
     let open = world.init(None).unwrap();
     world.add(open, &[P]).unwrap();
@@ -350,7 +350,7 @@ fn after_a_restart_open_transactions_have_the_rest_of_their_time_and_decided_one
 }
 
 #[test]
-fn an_abort_without_partitions_that_was_cut_off_halfway_is_completed_at_the_restart() {
+fn a_restart_completes_an_interrupted_abort_without_partitions() {
     let mut world = World::new(TxnVersion::V2);
     let producer = world.init(None).unwrap();
     world.end(producer, false).unwrap();
@@ -360,7 +360,7 @@ fn an_abort_without_partitions_that_was_cut_off_halfway_is_completed_at_the_rest
 }
 
 #[test]
-fn ids_that_nobody_uses_are_forgotten_and_open_transactions_never() {
+fn idle_ids_expire_but_ids_with_an_open_transaction_do_not() {
     let mut world = World::new(TxnVersion::V0);
     for id in ["a", "b", "c", "d"] {
         world.id = id.into();
@@ -379,7 +379,7 @@ fn ids_that_nobody_uses_are_forgotten_and_open_transactions_never() {
     assert_eq!(world.step(|shard, step| shard.expire(next, 3, step)), None);
     let left = |world: &World| world.shard.list().map(|listed| listed.id.to_string()).collect::<Vec<_>>();
     assert_eq!(left(&world), ["b", "d"]);
-    assert_eq!(world.shard.depends_on("a"), world.log.len() as i64, "its end must be durable before it is told");
+    assert_eq!(world.shard.depends_on("a"), world.log.len() as i64, "a response waits for the tombstone");
     world.crash();
     assert_eq!(left(&world), ["b", "d"]);
 }
@@ -391,8 +391,8 @@ fn a_transaction_that_does_not_fit_into_one_record_is_rejected() {
     let topic: Arc<str> = "t".into();
     let all: Partitions = (0..300_000).map(|index| TopicPartition::new(topic.clone(), index)).collect();
     let id = world.id.clone();
-    let refused =
+    let rejected =
         world.step(|shard, step| shard.add_partitions_to_txn(&id, producer.0, producer.1, &all, TxnVersion::V2, step));
-    assert!(matches!(refused, Err(TxnError::RecordTooLarge { .. })), "{refused:?}");
+    assert!(matches!(rejected, Err(TxnError::RecordTooLarge { .. })), "{rejected:?}");
     assert_eq!(world.state(), State::Empty);
 }

@@ -35,11 +35,11 @@ async fn the_log_tells_of_a_group_that_a_transaction_cannot_commit_for_since_the
             shard.commit(CommitApi::MemberEpochs, commit(&group.to_string()), step).unwrap();
         }
     });
-    assert!(!groups.shards.outside.full.has_told());
+    assert!(!groups.shards.outside.full.has_logged());
     let producer = TransactionalProducer { transactional_id: "p".into(), id: 1, epoch: 0, adds: true };
     let refused = groups.commit_in_transaction(PRINCIPAL, commit("one too many"), &producer, Ticket::NONE).await;
     assert!(matches!(refused, Err(TransactionalError::Group(GroupError::TooManyGroups))));
-    assert!(groups.shards.outside.full.has_told());
+    assert!(groups.shards.outside.full.has_logged());
 }
 
 #[test]

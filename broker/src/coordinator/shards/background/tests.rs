@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::testing::{PRINCIPAL, TestBroker, until};
 
-/// A group whose offsets are in that one of two partitions.
+/// The name of a group that is stored in this partition of a `__consumer_offsets` with two partitions.
 fn group_in(partition: usize) -> String {
     (0..).map(|number| format!("g{number}")).find(|group| partition_for(group, 2) == partition).unwrap()
 }
@@ -43,7 +43,7 @@ async fn a_hung_commit_delays_neither_the_metadata_nor_the_coordinators_on_other
     hang.reached().await;
 
     test.publish(vec![Record::TopicRemoved { id: topics.topic("deleted").unwrap().id() }]).await;
-    // Another broker may have led in the epoch between, so both partitions are loaded again.
+    // The leader epoch increases by two, so another broker may have led in between, and both partitions are reloaded.
     let id = topics.topic(CONSUMER_OFFSETS).unwrap().id();
     test.publish(vec![Record::LeaderEpochsRaised { id, epochs: vec![2, 2] }]).await;
     until("the healthy partition is loaded", || !groups.is_loading(&healthy)).await;

@@ -14,14 +14,14 @@ use crate::coordinator::shards::Cell;
 use crate::coordinator::{Groups, Outcome};
 use crate::testing::{PRINCIPAL, TestBroker};
 
-/// Looks who serves the group at the moment when the machine lets its requests go.
-struct LetGo {
+/// A waker that records whether the old shard is still the group's shard when it releases a waiting request.
+struct ReleaseProbe {
     groups: Arc<Groups>,
     parked_at: Arc<Cell<Shard>>,
     is_still_served_there: OnceLock<bool>,
 }
 
-impl Wake for LetGo {
+impl Wake for ReleaseProbe {
     fn wake(self: Arc<Self>) {
         let served_at = self.groups.shards.cell("g").unwrap();
         let _ = self.is_still_served_there.set(Arc::ptr_eq(&served_at, &self.parked_at));
@@ -29,7 +29,7 @@ impl Wake for LetGo {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_has_ended_before_the_next_one_of_its_partition_can_be_read() {
+async fn a_shard_is_stopped_before_its_successor_can_be_loaded() {
     let test = TestBroker::start(&[("group.initial.rebalance.delay.ms", "60000")]).await;
     test.create(CONSUMER_OFFSETS, 1, &[]);
     let groups = test.broker().groups.clone();
@@ -51,13 +51,13 @@ async fn a_machine_has_ended_before_the_next_one_of_its_partition_can_be_read() 
         panic!("it waits for other members")
     };
     let parked_at = groups.shards.cell("g").unwrap();
-    let let_go = Arc::new(LetGo { groups, parked_at, is_still_served_there: OnceLock::new() });
-    let waker = Waker::from(let_go.clone());
+    let probe = Arc::new(ReleaseProbe { groups, parked_at, is_still_served_there: OnceLock::new() });
+    let waker = Waker::from(probe.clone());
     assert!(joined.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
 
-    // Another broker may have led in the epoch between.
+    // The leader epoch increases by two, so another broker may have led in between, and the shard is replaced.
     let id = test.broker().topics.topic(CONSUMER_OFFSETS).unwrap().id();
     let raised = Record::LeaderEpochsRaised { id, epochs: vec![2] };
     test.broker().topics.change(|_| (vec![raised], ())).unwrap();
-    assert_eq!(let_go.is_still_served_there.get(), Some(&true));
+    assert_eq!(probe.is_still_served_there.get(), Some(&true));
 }

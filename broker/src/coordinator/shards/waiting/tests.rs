@@ -19,7 +19,7 @@ use uuid::Uuid;
 use crate::coordinator::{Groups, Outcome};
 use crate::testing::{PRINCIPAL, TestBroker};
 
-/// In sync by the metadata, and asks for no records by itself.
+/// The id of a follower that is in the ISR, but never fetches unless the test does so for it.
 const SILENT: i32 = 11;
 
 fn commit(group: &str, offset: i64) -> Commit {
@@ -35,7 +35,8 @@ fn commit(group: &str, offset: i64) -> Commit {
     Commit { group: group.into(), committer, retention_ms: None, offsets: vec![offset] }
 }
 
-/// An answer waits for a second. The offsets have two replicas, which both must be in sync.
+/// A broker whose `__consumer_offsets` has the follower `SILENT` and `min.insync.replicas=2`. Responses time out after a
+/// second.
 async fn with_silent_replica() -> TestBroker {
     let test = TestBroker::start(&[("offsets.commit.timeout.ms", "1000")]).await;
     let offsets = Record::TopicCreated {
@@ -51,42 +52,42 @@ async fn with_silent_replica() -> TestBroker {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_that_wait_in_vain_for_a_replica_are_given_together() {
+async fn responses_that_wait_for_a_silent_replica_time_out_concurrently() {
     let timeout = Duration::from_secs(1);
     let test = with_silent_replica().await;
     let commits: Vec<_> = (0..5)
         .map(|offset| test.broker().groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("g", offset)))
         .collect();
-    let asked = test.broker().clock.monotonic();
+    let requested_at = test.broker().clock.monotonic();
     for committed in commits {
         assert!(matches!(committed.wait().await, Err(GroupError::NotAvailable(_))));
     }
-    let waited = test.broker().clock.monotonic() - asked;
+    let waited = test.broker().clock.monotonic() - requested_at;
     assert!(waited < 3 * timeout, "{waited:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_replicas_the_next_coordinator_tells_offsets_though_another_group_was_just_committing() {
+async fn below_min_isr_a_new_coordinator_returns_offsets_unless_their_group_has_an_unreplicated_commit() {
     let test = with_silent_replica().await;
-    let here = test.broker();
-    let committed = here.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committed", 7));
-    let partition = here.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
+    let broker = test.broker();
+    let committed = broker.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committed", 7));
+    let partition = broker.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
     let (epoch, end) = (partition.leader_epoch(), partition.log().log_end_offset());
     partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), end, 0).unwrap();
     assert_eq!(committed.wait().await, Ok(vec![Ok(())]));
-    let _nobody_waits = here.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committing", 8));
-    let gone = Record::BrokerFenced { broker: SILENT, epoch: far_epoch(SILENT), defaults: DEFAULTS };
-    here.topics.change(|_| (vec![gone], ())).unwrap();
+    let _unreplicated = broker.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committing", 8));
+    let fenced = Record::BrokerFenced { broker: SILENT, epoch: far_epoch(SILENT), defaults: DEFAULTS };
+    broker.topics.change(|_| (vec![fenced], ())).unwrap();
     assert!(!partition.has_min_isr());
-    let next = Groups::new(Arc::new(ArcSwap::from_pointee(Config::clone(&here.config()))), here.clock.clone());
-    next.follow(&here.topics.registry(), here.node_id());
+    let next = Groups::new(Arc::new(ArcSwap::from_pointee(Config::clone(&broker.config()))), broker.clock.clone());
+    next.follow(&broker.topics.registry(), broker.node_id());
     tokio::task::block_in_place(|| next.load());
-    // OffsetFetch gets this sign from the controller first.
-    here.topics.view().heard(here.clock.monotonic() + Duration::from_secs(3600));
+    // Simulate the controller heartbeat that the OffsetFetch handler waits for before it reads offsets.
+    broker.topics.view().heard(broker.clock.monotonic() + Duration::from_secs(3600));
     let fetched = |group: &str| next.fetch_offsets(&GroupId::from(group), &[TopicPartition::new("t", 0)], true);
-    let told = fetched("committed").wait().await.unwrap();
-    assert!(matches!(&told[..], [FetchedOffset::Committed(value)] if value.offset == 7), "{told:?}");
-    assert_eq!(fetched("committing").wait().await, Err(GroupError::LoadInProgress), "it may be lost yet");
+    let offsets = fetched("committed").wait().await.unwrap();
+    assert!(matches!(&offsets[..], [FetchedOffset::Committed(value)] if value.offset == 7), "{offsets:?}");
+    assert_eq!(fetched("committing").wait().await, Err(GroupError::LoadInProgress), "the commit can still be lost");
     let described = next.describe(&GroupId::from("committing")).wait().await;
     assert!(described.unwrap().is_some());
 }
@@ -100,23 +101,23 @@ fn heartbeat(groups: &Groups, member_epoch: i32) -> Outcome<Result<HeartbeatResp
 #[tokio::test(flavor = "multi_thread")]
 async fn a_heartbeat_waits_for_a_load_and_for_its_epoch_but_not_for_offset_commits() {
     let test = with_silent_replica().await;
-    let here = test.broker();
-    let joined = heartbeat(&here.groups, 0);
+    let broker = test.broker();
+    let joined = heartbeat(&broker.groups, 0);
     assert!(matches!(joined, Outcome::Later(_)));
-    assert!(matches!(heartbeat(&here.groups, 0), Outcome::Later(_)), "a retry depends on the same records");
-    let partition = here.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
+    assert!(matches!(heartbeat(&broker.groups, 0), Outcome::Later(_)), "a retry depends on the same records");
+    let partition = broker.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
     let (epoch, end) = (partition.leader_epoch(), partition.log().log_end_offset());
     partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), end, 0).unwrap();
     let generation = joined.wait().await.unwrap().member_epoch;
 
     let committer = Committer { member_id: "a".into(), instance_id: None, generation };
     assert!(matches!(
-        here.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, Commit { committer, ..commit("g", 7) }),
+        broker.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, Commit { committer, ..commit("g", 7) }),
         Outcome::Later(_)
     ));
-    assert!(matches!(heartbeat(&here.groups, generation), Outcome::Now(Ok(_))));
+    assert!(matches!(heartbeat(&broker.groups, generation), Outcome::Now(Ok(_))));
 
-    let next = Groups::new(Arc::new(ArcSwap::from_pointee(Config::clone(&here.config()))), here.clock.clone());
-    next.follow(&here.topics.registry(), here.node_id());
+    let next = Groups::new(Arc::new(ArcSwap::from_pointee(Config::clone(&broker.config()))), broker.clock.clone());
+    next.follow(&broker.topics.registry(), broker.node_id());
     assert_eq!(heartbeat(&next, generation).wait().await, Err(GroupError::LoadInProgress));
 }

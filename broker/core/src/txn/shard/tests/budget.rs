@@ -1,11 +1,11 @@
-//! The memory budget of transactional ids, and their eviction.
+//! Tests of the memory budget of transactional ids, and of their eviction.
 
 use super::*;
 use crate::budget::Budget;
 
 const HOUR_MS: i64 = 60 * 60 * 1000;
 
-/// A shard whose budget holds three ids of one character.
+/// A shard whose budget has space for three ids with one-character names.
 fn world() -> (World, Arc<Budget>) {
     let (mut world, budget) = (World::new(TxnVersion::V2), Budget::new("transaction.state.max.bytes", 1800));
     world.shard.attach(&budget);
