@@ -16,7 +16,7 @@ use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::classic::{Join, Leaving, Sync as SyncRequest};
 use jackdaw_broker_core::group::effects::JobKind;
-use jackdaw_broker_core::group::shard::{Commit, CommitApi, DescribedGroup, ListedGroup, Shard, Successors};
+use jackdaw_broker_core::group::shard::{Commit, CommitApi, DescribedGroup, ListedGroup, Shard};
 use jackdaw_broker_core::group::{Answer, GroupError, GroupId, GroupType, JoinRefused, Joined, Step, Synced, Token};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::{deleted_topics, rewinds};
@@ -200,15 +200,6 @@ impl Groups {
         let mut listed = Vec::new();
         self.shards.each(|shard| listed.extend(shard.list()))?;
         Ok(listed)
-    }
-
-    /// Forgets the offsets that any group committed in a topic that is deleted now; `successor` is the topic that has its
-    /// name since, whose offsets stay.
-    pub fn topic_deleted(&self, topic: &str, successor: Option<Uuid>) {
-        let successors = Successors::from([(topic.into(), successor)]);
-        for cell in self.shards.all() {
-            self.shards.housekeeping(&cell, |shard, step| shard.topics_deleted(&successors, step));
-        }
     }
 
     /// Follows the metadata: takes over the partitions of `__consumer_offsets` that this broker leads now, and gives up

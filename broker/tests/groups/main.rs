@@ -398,7 +398,8 @@ async fn a_deleted_topic_takes_its_offsets_along() {
     server.topic("orders", 1);
     let mut client = server.client().await;
     client.call(9, &commit("g", 7)).await;
-    server.broker().groups.topic_deleted("orders", None);
+    let id = server.broker().topics.topic("orders").unwrap().id();
+    tokio::task::block_in_place(|| server.broker().topics.delete(&[id])).remove(0).unwrap();
     assert_eq!(committed(&mut client, "g").await, -1);
     server.stop().await;
 }

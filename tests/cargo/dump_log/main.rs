@@ -117,7 +117,7 @@ fn state_of_transactions() -> Vec<txn::Record> {
     let mut step = txn::Step { now_ms: batch::now_ms(), config: &config, effects: &mut effects };
     let id: Arc<str> = "orders-1".into();
     let init = txn::InitProducer { timeout_ms: 60_000, current: None, fresh_id: Some(4000) };
-    let (producer_id, producer_epoch) = shard.init(&id, init, &mut step).unwrap();
+    let (producer_id, producer_epoch) = shard.init(None, &id, init, &mut step).unwrap();
     let (written, version) = ([TopicPartition::new("orders", 2), TopicPartition::new("bills", 7)], txn::TxnVersion::V2);
     shard.add_partitions_to_txn(&id, producer_id, producer_epoch, &written, version, &mut step).unwrap();
     let end = txn::EndTxn { producer_id, producer_epoch, commit: true, version, fresh_id: None };

@@ -128,12 +128,6 @@ impl Offsets {
         })
     }
 
-    /// Those of one topic.
-    pub fn of_topic(&self, topic: &str) -> impl Iterator<Item = (i32, &OffsetValue)> {
-        let partitions = self.topics.get(topic).into_iter().flatten();
-        partitions.map(|(partition, committed)| (*partition, &committed.value))
-    }
-
     /// Which offsets have expired (KIP-211). The retention counts
     /// - from the moment the group became empty, if it had members once; from the commit, if that came later, as those
     ///   of consumers without membership do, or if that moment is unknown;

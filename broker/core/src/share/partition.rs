@@ -118,11 +118,6 @@ impl SharePartition {
         }
     }
 
-    /// All records below this offset are finished.
-    pub fn start_offset(&self) -> i64 {
-        self.window.start()
-    }
-
     /// The start offset that was last read from or written to the share coordinator.
     pub fn stored_start_offset(&self) -> i64 {
         self.stored_start_offset

@@ -19,11 +19,6 @@ impl Shard {
         self.forget_offsets(successors, |value, successor| Some(value.topic_id) != successor, step);
     }
 
-    /// The same for one topic.
-    pub fn topic_deleted(&mut self, topic: &Arc<str>, successor: Option<Uuid>, step: &mut Step) {
-        self.topics_deleted(&Successors::from([(topic.clone(), successor)]), step);
-    }
-
     /// A tombstone takes what a group has committed in a partition, and what open transactions hold for it. Where only
     /// one of them is gone, both stay: nobody is told an offset in a topic that was deleted.
     fn forget_offsets(

@@ -89,9 +89,9 @@ fn concurrent_acknowledgements_share_a_write_that_counts_finished_records() {
     assert_eq!(leader.state.begin_write(), Some(Update { start_offset: 2, delivery_complete_count: 5, batches }));
     leader.ack(B, 8, 9, &[ACCEPT]).unwrap();
     assert_eq!(leader.state.begin_write(), None);
-    assert_eq!((leader.state.start_offset(), leader.fetch(B, 10)), (0, vec![]));
+    assert_eq!((leader.state.window.start(), leader.fetch(B, 10)), (0, vec![]));
     leader.state.end_write(true);
-    assert_eq!((leader.state.start_offset(), leader.fetch(B, 10)), (2, vec![(2, 2, 2)]));
+    assert_eq!((leader.state.window.start(), leader.fetch(B, 10)), (2, vec![(2, 2, 2)]));
     assert_eq!(leader.write().delivery_complete_count, 7);
     assert_eq!(
         leader.ack_durably(B, 2, 2, ACCEPT),
@@ -107,7 +107,7 @@ fn a_failed_write_returns_the_locks_to_their_member() {
     leader.ack(A, 0, 9, &[ACCEPT]).unwrap();
     leader.state.begin_write().unwrap();
     leader.state.end_write(false);
-    assert_eq!((leader.state.start_offset(), leader.state.next_expiry_ms()), (0, Some(1000)));
+    assert_eq!((leader.state.window.start(), leader.state.next_expiry_ms()), (0, Some(1000)));
     assert_eq!(leader.ack_durably(A, 0, 9, ACCEPT).start_offset, 10);
 }
 
@@ -160,7 +160,7 @@ fn a_poisonous_record_does_not_take_its_batch_along() {
         accepted += if is_poisoned { 0 } else { last - first + 1 };
         leader.ack_durably(A, first, last, if is_poisoned { RELEASE } else { ACCEPT });
     }
-    assert_eq!((accepted, leader.state.start_offset()), (39, 40));
+    assert_eq!((accepted, leader.state.window.start()), (39, 40));
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn each_throttled_delivery_of_a_record_is_half_as_large_as_the_previous_one() {
         assert_eq!(last - first + 1, sizes[count as usize - 1], "delivery {count} of offset {first}");
         leader.ack_durably(A, first, last, RELEASE);
     }
-    assert_eq!(leader.state.start_offset(), 512);
+    assert_eq!(leader.state.window.start(), 512);
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn a_record_is_archived_only_after_its_dead_letter() {
     let due: Vec<_> = next.state.undeliverable().collect();
     assert_eq!(due, [Undeliverable { first: 0, last: 0, delivery_count: 1, cause: Cause::Rejected }]);
     next.state.set_log_start_offset(2);
-    assert_eq!((next.fetch(A, 2), next.state.start_offset(), next.state.is_idle()), (vec![], 0, false));
+    assert_eq!((next.fetch(A, 2), next.state.window.start(), next.state.is_idle()), (vec![], 0, false));
     next.state.dead_letters_written(&due);
     assert_eq!(next.write().start_offset, 2);
 }
@@ -210,7 +210,7 @@ fn a_record_whose_consumers_crash_is_archived_at_the_limit() {
         leader.state.release(A, &leader.limits);
         leader.write();
     }
-    assert_eq!((leader.fetch(A, 1), leader.state.start_offset()), (vec![], 1));
+    assert_eq!((leader.fetch(A, 1), leader.state.window.start()), (vec![], 1));
 }
 
 /// KAFKA-19953.
@@ -291,7 +291,7 @@ fn the_backoff_doubles_up_to_its_maximum_and_does_not_delay_archiving() {
     assert_eq!(leader.fetch(A, 1), [(0, 0, 5)]);
     leader.ack(A, 0, 0, &[RELEASE]).unwrap();
     write_with_backoff(&mut leader, true);
-    assert_eq!(leader.state.start_offset(), 1);
+    assert_eq!(leader.state.window.start(), 1);
 }
 
 /// A group with a backoff, whose first record is paused. Each record of the log is a batch.
@@ -344,5 +344,5 @@ fn a_backoff_blocks_neither_a_rollback_nor_later_records_nor_retention() {
     assert!(!leader.state.needs_write());
     assert_eq!(leader.fetch(B, 10), [(1, 1, 1)]);
     leader.state.set_log_start_offset(1);
-    assert_eq!(leader.state.start_offset(), 1);
+    assert_eq!(leader.state.window.start(), 1);
 }

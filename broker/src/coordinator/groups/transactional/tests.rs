@@ -3,8 +3,7 @@
 use jackdaw_broker_core::group::classic::Committer;
 use jackdaw_broker_core::group::limits;
 use jackdaw_broker_core::group::records::OffsetValue;
-use jackdaw_broker_core::group::shard::CommitApi;
-use jackdaw_broker_core::group::shard::CommitOffset;
+use jackdaw_broker_core::group::shard::{CommitApi, CommitOffset};
 use uuid::Uuid;
 
 use super::*;
