@@ -32,6 +32,7 @@ pub mod protection;
 mod providers;
 pub mod quorum;
 pub mod remote;
+mod roles;
 pub mod sasl;
 pub mod saved;
 pub mod schemas;
@@ -48,13 +49,14 @@ mod values;
 
 pub use jackdaw_storage::TimestampType;
 
-pub use broker::{Config, Roles};
+pub use broker::Config;
 pub use error::{ConfigError, ConfigErrors};
 pub use listener::{Listener, SecurityProtocol};
 pub use load::Loaded;
 pub use memory::MIN_NODE_MEMORY;
 pub use memory::MemoryLimits;
 pub use quorum::Voter;
+pub use roles::Roles;
 pub use sources::{ConfigSources, read_file, read_named_file};
 pub use sources::{PLACEHOLDER_HEADER, is_placeholder, mounts::is_in_image, volumes::unused_volumes};
 pub use topic::{CompressionType, MirrorMode, TopicConfig};

@@ -4,8 +4,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
-use jackdaw_broker_core::config::schemas;
-use jackdaw_broker_core::config::table::METRICS_LISTENER;
+use jackdaw_broker_core::config::table::{METRICS_LISTENER, schemas};
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 

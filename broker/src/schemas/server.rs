@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::config::schemas::{Endpoint, LISTENER};
+use jackdaw_broker_core::config::schemas::Endpoint;
+use jackdaw_broker_core::config::table::schemas::LISTENER;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 

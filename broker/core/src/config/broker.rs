@@ -2,15 +2,17 @@
 //!
 //! Settings that Jackdaw does not use have no field; their values are kept and described all the same.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use jackdaw_storage::discard::Limits;
 
 use super::group::{ConsumerGroupSettings, ShareCoordinatorSettings, ShareGroupSettings, StreamsGroupSettings};
-use super::listener::Listener;
+use super::listener::{Listener, http_address};
 use super::memory::MemoryLimits;
 use super::quorum::{self, Voter};
 use super::remote::RemoteSettings;
+use super::roles::Roles;
 use super::sasl::Sasl;
 use super::size_rule;
 use super::table;
@@ -19,13 +21,6 @@ use super::transactions::TransactionSettings;
 use super::values::Values;
 
 const CREATION_RATE: &str = "max.connection.creation.rate";
-
-/// What this process is part of (`process.roles`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Roles {
-    pub broker: bool,
-    pub controller: bool,
-}
 
 /// Every setting the broker acts on. Times are milliseconds, sizes bytes; "no limit" is the largest value of the type.
 #[derive(Clone, Debug, PartialEq)]
@@ -168,7 +163,7 @@ impl Config {
         Self {
             node_id: v.int("node.id"),
             broker_rack: v.text("broker.rack"),
-            process_roles: roles(v),
+            process_roles: Roles::from_values(v),
             cluster_id: None,
             log_dirs: log_dirs(v),
             metadata_log_dir: v.text("metadata.log.dir").filter(|dir| !dir.is_empty()).map(PathBuf::from),
@@ -247,6 +242,25 @@ impl Config {
         }
     }
 
+    /// The ids in `controller.quorum.voters`.
+    pub fn listed_voters(&self) -> BTreeSet<i32> {
+        self.controller_quorum_voters.iter().map(|voter| voter.id).collect()
+    }
+
+    /// Where the quorum reaches this node: as `controller.quorum.voters` says, or else as the node itself does.
+    pub fn quorum_address(&self) -> Option<String> {
+        let listed = self.controller_quorum_voters.iter().find(|voter| voter.id == self.node_id);
+        listed.map(|voter| voter.address.clone()).or_else(|| self.controller_address())
+    }
+
+    /// Where the others reach this node's controller listener, `host:port`; none where it has none, or takes every address.
+    pub fn controller_address(&self) -> Option<String> {
+        let listener = self.controller_listeners.first()?;
+        let host = listener.advertised_host.as_ref()?;
+        let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
+        Some(format!("{host}:{}", listener.advertised_port.unwrap_or(listener.port)))
+    }
+
     /// The rack that `client.rack.networks` gives an address. It parses the setting for each call.
     pub fn rack_of_address(&self, address: std::net::IpAddr) -> Option<String> {
         super::diskless::rack_of(&self.values, address)
@@ -291,7 +305,7 @@ impl Config {
 
     /// Where metrics are served, host and port; none means nowhere.
     pub fn metrics_listener(&self) -> Option<(String, u16)> {
-        self.values.effective(table::METRICS_LISTENER).and_then(metrics_listener)
+        self.values.effective(table::METRICS_LISTENER).and_then(http_address)
     }
 }
 
@@ -300,20 +314,9 @@ fn creation_rate(value: Option<&str>) -> Option<f64> {
     value?.parse::<i32>().ok().filter(|rate| *rate < i32::MAX).map(f64::from)
 }
 
-pub(super) fn roles(v: &Values) -> Roles {
-    let roles = v.list("process.roles");
-    let has = |name| roles.iter().any(|role| role == name);
-    Roles { broker: has("broker"), controller: has("controller") }
-}
-
 fn log_dirs(values: &Values) -> Vec<PathBuf> {
     let set = values.effective("log.dirs").is_some_and(|dirs| !dirs.is_empty());
     values.list(if set { "log.dirs" } else { "log.dir" }).into_iter().map(PathBuf::from).collect()
-}
-
-/// `HOST:PORT`, IPv6 addresses in brackets.
-pub(super) fn metrics_listener(value: &str) -> Option<(String, u16)> {
-    jackdaw_protocol::address::split(value.trim()).map(|(host, port)| (host.to_owned(), port))
 }
 
 fn per_ip_overrides(values: &Values) -> Vec<(String, usize)> {

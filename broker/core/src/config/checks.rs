@@ -3,11 +3,11 @@
 pub(super) mod classes;
 
 use super::authorization;
-use super::broker::metrics_listener;
 use super::definition::Update;
 use super::diskless;
 use super::error::ConfigError;
 use super::group;
+use super::listener::http_address;
 use super::remote;
 use super::size_rule;
 use super::table;
@@ -112,7 +112,7 @@ fn check_pairs(values: &Values, errors: &mut Vec<ConfigError>, is_concerned: imp
 
 fn check_metrics(values: &Values, errors: &mut Vec<ConfigError>) {
     let key = table::METRICS_LISTENER;
-    if let Some(value) = values.given(key).filter(|value| !value.is_empty() && metrics_listener(value).is_none()) {
+    if let Some(value) = values.given(key).filter(|value| !value.is_empty() && http_address(value).is_none()) {
         errors.push(fault(
             values,
             key,

@@ -7,21 +7,18 @@ mod kinds;
 
 use std::collections::BTreeMap;
 
+use self::kinds::DEAD_LETTER_TOPIC;
 use super::broker::Config;
 use super::error::ConfigError;
 use super::table;
 use crate::metadata::names;
 
 pub use kinds::{
-    Bounded, ConsumerGroupConfig, ConsumerGroupSettings, MigrationPolicy, ShareCoordinatorSettings, ShareGroupConfig,
-    ShareGroupSettings, ShareOffsetReset, StreamsGroupConfig, StreamsGroupSettings,
+    Bounded, ConsumerGroupConfig, ConsumerGroupSettings, MigrationPolicy, SHARE_OFFSET_RESET, SHARE_REPLAY_RESTORED,
+    ShareCoordinatorSettings, ShareGroupConfig, ShareGroupSettings, ShareOffsetReset, StreamsGroupConfig,
+    StreamsGroupSettings,
 };
 
-/// The group setting that chooses where a share partition without a start offset begins.
-pub const SHARE_OFFSET_RESET: &str = "share.auto.offset.reset";
-/// The cluster-wide setting with which a restore changes the default of [`SHARE_OFFSET_RESET`] in the restored topics.
-pub const SHARE_REPLAY_RESTORED: &str = "group.share.replay.restored.topics";
-const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 const STANDBY_REPLICAS: &str = "streams.num.standby.replicas";
 const STREAMS_ASSIGNOR: &str = "streams.assignor.name";
 

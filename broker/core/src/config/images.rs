@@ -12,10 +12,11 @@ use jackdaw_security::sasl::client::Credentials;
 
 use super::error::ConfigError;
 use super::listener::{Listeners, SecurityProtocol};
+use super::roles::Roles;
 use super::sources::mounts::{self, Env};
 use super::sources::{BITNAMI_PREFIX, read_named_file};
 use super::values::{Given, Origin, Values};
-use super::{broker, definition, quorum, table};
+use super::{definition, quorum, table};
 
 /// Where the images of Apache and Confluent expect stores and password files.
 const SECRETS_DIR: &str = "/etc/kafka/secrets";
@@ -134,7 +135,7 @@ pub(super) fn apply_initial_controllers(values: &mut Values, env: &Env, errors: 
         }
     }
     let node = defaults.values.int("node.id");
-    if broker::roles(defaults.values).controller && voters.iter().any(|voter| voter.id == node) {
+    if Roles::from_values(defaults.values).controller && voters.iter().any(|voter| voter.id == node) {
         let voters: Vec<String> = voters.iter().map(|voter| format!("{}@{}", voter.id, voter.address)).collect();
         defaults.set(VOTERS, &voters.join(","), VARIABLE);
     } else if !defaults.is_given(VOTERS) {
@@ -156,7 +157,7 @@ pub(super) fn apply_internal_topic_defaults(values: &mut Values, env: &Env) {
     if !is_bitnami(env) || !mounts::is_in_image(env) || has_file {
         return;
     }
-    let roles = broker::roles(values);
+    let roles = Roles::from_values(values);
     let has_three_brokers = roles.broker && roles.controller && quorum::voters(values).len() >= 3;
     for (factor, min_isr) in TOPICS {
         if has_three_brokers && values.given(factor).is_none_or(|factor| factor.parse().is_ok_and(|it: u16| it >= 3)) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::definition;
 use super::error::ConfigError;
+use super::roles::Roles;
 use super::sources;
 use super::values::Values;
 
@@ -98,6 +99,11 @@ impl fmt::Display for Listener {
     }
 }
 
+/// The `HOST:PORT` of an HTTP listener. An IPv6 address is in brackets.
+pub(super) fn http_address(value: &str) -> Option<(String, u16)> {
+    jackdaw_protocol::address::split(value.trim()).map(|(host, port)| (host.to_owned(), port))
+}
+
 fn is_wildcard(host: &str) -> bool {
     matches!(host, "" | "0.0.0.0" | "::" | "0:0:0:0:0:0:0:0")
 }
@@ -149,7 +155,7 @@ pub(super) fn read(values: &Values, errors: &mut Vec<ConfigError>) -> Listeners 
     }
     let inter_broker = inter_broker_name(values, &clients, errors);
     let to_controllers = controller_names.first().and_then(|name| Some((name.clone(), *protocols.get(name)?)));
-    if clients.is_empty() && super::broker::roles(values).broker && errors.len() == before {
+    if clients.is_empty() && Roles::from_values(values).broker && errors.len() == before {
         errors.push(ConfigError::new(
             LISTENERS,
             values.effective(LISTENERS),

@@ -4,10 +4,9 @@
 //! what a mirror copies from its source, are not requests, and are not checked.
 
 use super::alter::Settings;
+use super::table::DELETION_PROTECTION as ENABLE;
 use super::{Config, ConfigError, Given, Origin, TopicConfig, Values, internal_topics, schemas, table, topic};
 use crate::metadata::image::{Image, TopicImage};
-
-pub const ENABLE: &str = "deletion.protection.enable";
 
 /// Whether a topic may keep fewer records with the second configs than with the first.
 type KeepsFewer = fn(&TopicConfig, &TopicConfig) -> bool;

@@ -1,12 +1,11 @@
 //! Who is in the metadata quorum, as the settings say it, and what is nonsense there.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use super::broker::{Config, Roles};
 use super::definition;
 use super::error::ConfigError;
 use super::listener::{Listener, Listeners};
+use super::roles::Roles;
 use super::values::Values;
 
 const VOTERS: &str = "controller.quorum.voters";
@@ -72,33 +71,12 @@ pub(super) fn opened(values: &Values, listeners: &[Listener]) -> Vec<Listener> {
 pub(super) fn is_alone(values: &Values, controllers: &[Listener]) -> bool {
     definition::list(values.effective(VOTERS).unwrap_or_default()).len() < 2
         && bootstrap(values, controllers).is_empty()
-        && super::broker::roles(values).controller
-}
-
-impl Config {
-    /// The ids in `controller.quorum.voters`.
-    pub fn listed_voters(&self) -> BTreeSet<i32> {
-        self.controller_quorum_voters.iter().map(|voter| voter.id).collect()
-    }
-
-    /// Where the quorum reaches this node: as `controller.quorum.voters` says, or else as the node itself does.
-    pub fn quorum_address(&self) -> Option<String> {
-        let listed = self.controller_quorum_voters.iter().find(|voter| voter.id == self.node_id);
-        listed.map(|voter| voter.address.clone()).or_else(|| self.controller_address())
-    }
-
-    /// Where the others reach this node's controller listener, `host:port`; none where it has none, or takes every address.
-    pub fn controller_address(&self) -> Option<String> {
-        let listener = self.controller_listeners.first()?;
-        let host = listener.advertised_host.as_ref()?;
-        let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
-        Some(format!("{host}:{}", listener.advertised_port.unwrap_or(listener.port)))
-    }
+        && Roles::from_values(values).controller
 }
 
 /// Checks at start.
 pub(super) fn check(values: &Values, listeners: &Listeners, errors: &mut Vec<ConfigError>, warnings: &mut Vec<String>) {
-    let roles = super::broker::roles(values);
+    let roles = Roles::from_values(values);
     check_entries(values, errors);
     let voters = voters(values);
     check_distinct(values, &voters, errors);

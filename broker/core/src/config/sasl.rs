@@ -21,6 +21,7 @@ use super::checks::classes::{self, CALLBACK_HANDLER};
 use super::definition;
 use super::error::ConfigError;
 use super::listener::{Listener, Listeners};
+use super::roles::Roles;
 use super::values::Values;
 use crate::limits::LOGIN_BYTES;
 
@@ -212,7 +213,7 @@ pub(super) fn read(
     let inter_broker = listeners.clients.iter().find(|own| *own.name == *listeners.inter_broker);
     if let Some(own) = inter_broker.filter(|own| own.protocol.has_sasl()) {
         // With dedicated controllers, the configuration does not show whether this is the only broker.
-        if !super::broker::roles(values).controller && has_no_token(values, jaas_file, &own.name) {
+        if !Roles::from_values(values).controller && has_no_token(values, jaas_file, &own.name) {
             warnings.push(format!(
                 "This broker cannot connect to other brokers, because it has no OAUTHBEARER token for listener {}: \
                  set {TOKEN_URL}, unless it is the only broker.",

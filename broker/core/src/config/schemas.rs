@@ -3,19 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::broker::metrics_listener as host_and_port;
 use super::definition;
 use super::error::ConfigError;
-use super::listener::Listener;
+use super::listener::{Listener, http_address};
+use super::table::schemas::{LISTENER, MANAGED, MAX_BYTES, SECURITY_LISTENER};
 use super::values::Values;
 
 /// The topic that stores the registry.
 pub const TOPIC: &str = "_schemas";
-/// Marks [`TOPIC`] as the built-in registry's. It is in the metadata, so nodes without the listener protect the topic too.
-pub const MANAGED: &str = "schema.registry.managed";
-pub const LISTENER: &str = "schema.registry.listener";
-pub(super) const SECURITY_LISTENER: &str = "schema.registry.security.listener";
-pub(super) const MAX_BYTES: &str = "schema.registry.max.bytes";
 const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// What the registry sets on its topic. With other values, it could lose a schema and assign its id again.
@@ -77,7 +72,7 @@ impl Endpoint {
         let (scheme, address) = given.split_once("://").unwrap_or(("", given));
         let invalid = |allowed: &str| ConfigError::invalid(LISTENER, given, allowed);
         let malformed = || invalid("one [http://|https://]HOST:PORT, such as 127.0.0.1:8081, or empty");
-        let address = host_and_port(address.trim_end_matches('/')).filter(|(host, _)| !host.contains([',', '/']));
+        let address = http_address(address.trim_end_matches('/')).filter(|(host, _)| !host.contains([',', '/']));
         let (host, port) = address.ok_or_else(malformed)?;
 
         let name = values.given(SECURITY_LISTENER).unwrap_or_default();

@@ -1,12 +1,12 @@
 //! Reading the places where values are given. Nothing is judged here but whether a place can be read.
 
+mod files;
 mod host;
 pub(super) mod mounts;
 pub(super) mod volumes;
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,6 +16,7 @@ use jackdaw_security::sasl::allowed_urls::{self, ALLOWED_URLS};
 use super::error::ConfigError;
 use super::values::{Given, Origin, is_as_good_as_none};
 use super::{definition, table};
+pub use files::{read_file, read_named_file};
 pub(super) use host::host_name;
 
 /// What the command line and the environment give.
@@ -40,25 +41,6 @@ impl ConfigSources {
     pub fn process_env() -> BTreeMap<String, String> {
         std::env::vars_os().filter_map(|(k, v)| Some((k.into_string().ok()?, v.into_string().ok()?))).collect()
     }
-}
-
-/// No file that a setting names is longer.
-const NAMED_FILE_BYTES: u64 = 16 << 20;
-
-/// Reads a file that a setting names.
-#[expect(clippy::disallowed_methods, reason = "files that the configuration names are read here")]
-pub fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(NAMED_FILE_BYTES).read_to_end(&mut bytes)?;
-    Ok(bytes)
-}
-
-/// [`read_file`] in the form that `jackdaw_security` takes.
-///
-/// # Errors
-/// The operating system's message.
-pub fn read_named_file(path: &str) -> Result<Vec<u8>, String> {
-    read_file(Path::new(path)).map_err(|error| error.to_string())
 }
 
 /// Variables of Kafka's images and start scripts that set something other than a broker setting.

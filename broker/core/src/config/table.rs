@@ -11,7 +11,8 @@ mod own;
 mod quorum;
 mod remote;
 mod replication;
-mod schemas;
+mod rows;
+pub mod schemas;
 mod security;
 mod server;
 mod synonyms;
@@ -22,51 +23,13 @@ mod transaction;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use super::definition::{Check, Def, Feature, Importance, Type, Update};
+use super::definition::Def;
 
 pub use own::{
-    CHECK_COMPRESSED_RECORDS, METRICS_LISTENER, RETENTION_HOLD_GROUPS, RETENTION_HOLD_MAX_BYTES, RETENTION_HOLD_MAX_MS,
-    WRITE_CACHING,
+    CHECK_COMPRESSED_RECORDS, DELETION_PROTECTION, METRICS_LISTENER, RETENTION_HOLD_GROUPS, RETENTION_HOLD_MAX_BYTES,
+    RETENTION_HOLD_MAX_MS, WRITE_CACHING,
 };
 pub use synonyms::{Synonym, Unit, broker_synonyms, group_synonym, topic_synonyms};
-
-const MAX_SHORT: i64 = i16::MAX as i64;
-const MAX_INT: i64 = i32::MAX as i64;
-const MAX_LONG: i64 = i64::MAX;
-
-/// What a setting says of itself while the feature that it is for is not served.
-const NO_JAVA_CLASSES: &str = "Has no effect: Java classes are not loaded.";
-const ONLY_BUILT_IN: &str =
-    "Java classes are not loaded: any value other than a class of Apache Kafka or the JDK fails startup.";
-const NO_ASSERTIONS: &str =
-    "Has no effect: a node requests its OAuth token with a client secret, not with an assertion.";
-const FIXED_TOKEN_TIMES: &str = "Has no effect: a token request times out after 10 s and is retried twice, and a token is \
-     refreshed after 80 % of its lifetime.";
-
-/// Positional, so that a table reads as one: name, type, default, bounds, importance, update mode, documentation.
-const fn row(
-    name: &'static str,
-    kind: Type,
-    default: Option<&'static str>,
-    check: Check,
-    importance: Importance,
-    update: Update,
-    doc: &'static str,
-) -> Def {
-    Def { name, kind, default, check, importance, update, internal: false, feature: None, doc }
-}
-
-impl Def {
-    const fn internal(mut self) -> Self {
-        self.internal = true;
-        self
-    }
-
-    const fn needs(mut self, feature: Feature) -> Self {
-        self.feature = Some(feature);
-        self
-    }
-}
 
 type Table = BTreeMap<&'static str, &'static Def>;
 

@@ -14,7 +14,7 @@ use hyper::http::request::Parts;
 use hyper::service::service_fn;
 use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use jackdaw_broker_core::config::schemas::LISTENER;
+use jackdaw_broker_core::config::table::schemas::LISTENER;
 use jackdaw_broker_core::limits;
 use jackdaw_schemas::api::{ApiError, Code, Request};
 use jackdaw_security::Principal;

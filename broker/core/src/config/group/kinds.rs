@@ -11,6 +11,12 @@ use std::collections::BTreeMap;
 use crate::config::definition;
 use crate::config::values::Values;
 
+/// The group setting that chooses where a share partition without a start offset begins.
+pub const SHARE_OFFSET_RESET: &str = "share.auto.offset.reset";
+/// The cluster-wide setting with which a restore changes the default of [`SHARE_OFFSET_RESET`] in the restored topics.
+pub const SHARE_REPLAY_RESTORED: &str = "group.share.replay.restored.topics";
+pub(super) const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+
 /// The broker's default for a group setting, and the range that a group may choose from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounded {
@@ -192,7 +198,7 @@ impl ShareGroupSettings {
             max_size: v.size("group.share.max.size"),
             max_share_sessions: v.size("group.share.max.share.sessions"),
             initialize_retry_interval_ms: v.int("group.share.initialize.retry.interval.ms"),
-            replay_restored_topics: v.flag(super::SHARE_REPLAY_RESTORED),
+            replay_restored_topics: v.flag(SHARE_REPLAY_RESTORED),
             dead_letter_auto_create_topics: v.flag("errors.deadletterqueue.auto.create.topics.enable"),
             dead_letter_topic_prefix: v.text("errors.deadletterqueue.topic.name.prefix").unwrap_or_default(),
         }
@@ -201,8 +207,8 @@ impl ShareGroupSettings {
     /// The effective settings of a group with these overrides.
     pub fn of_group(&self, overrides: Option<&BTreeMap<String, String>>) -> ShareGroupConfig {
         let delivery_count_limit = self.delivery_count_limit.of(overrides, "share.delivery.count.limit");
-        let auto_offset_reset = text(overrides, super::SHARE_OFFSET_RESET).and_then(ShareOffsetReset::parse);
-        let dead_letter_topic = text(overrides, super::DEAD_LETTER_TOPIC).filter(|name| !name.is_empty());
+        let auto_offset_reset = text(overrides, SHARE_OFFSET_RESET).and_then(ShareOffsetReset::parse);
+        let dead_letter_topic = text(overrides, DEAD_LETTER_TOPIC).filter(|name| !name.is_empty());
         ShareGroupConfig {
             session_timeout_ms: self.session_timeout_ms.of(overrides, "share.session.timeout.ms"),
             heartbeat_interval_ms: self.heartbeat_interval_ms.of(overrides, "share.heartbeat.interval.ms"),

@@ -1,6 +1,6 @@
 //! Settings of the balancer and of recovery traffic, which Kafka does not know.
 
-use super::{MAX_LONG, row};
+use super::rows::{MAX_LONG, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Int, List, Long, String};
 use crate::config::definition::Update::ClusterWide;

@@ -1,6 +1,6 @@
 //! Settings of one subscription to client metrics (KIP-714).
 
-use super::row;
+use super::rows::row;
 use crate::config::definition::Importance::Medium;
 use crate::config::definition::Type::{Int, List};
 use crate::config::definition::Update::ClusterWide;

@@ -1,6 +1,6 @@
 //! Settings of diskless topics and of the traffic between racks, which Kafka does not know.
 
-use super::row;
+use super::rows::row;
 use crate::config::definition::Importance::{Low, Medium};
 use crate::config::definition::Type::{Boolean, List, Long};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};

@@ -1,6 +1,6 @@
 //! Groups and their offsets.
 
-use super::{MAX_INT, MAX_LONG, MAX_SHORT, row};
+use super::rows::{MAX_INT, MAX_LONG, MAX_SHORT, row};
 use crate::config::definition::Importance::{High, Medium};
 use crate::config::definition::Type::{Int, List, Long, Short};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};

@@ -1,6 +1,6 @@
 //! Groups of the newer kinds: consumer, share and streams.
 
-use super::{MAX_INT, MAX_LONG, row};
+use super::rows::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Feature::{ConsumerProtocol, ShareGroups, StreamsGroups};
 use crate::config::definition::Importance::{Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Int, List, Long, String};

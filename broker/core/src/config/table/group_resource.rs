@@ -1,6 +1,6 @@
 //! Settings of one group, over the broker's defaults (KIP-848, KIP-932, KIP-1071).
 
-use super::{MAX_INT, MAX_LONG, row};
+use super::rows::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Feature::{ConsumerProtocol, ShareGroups, StreamsGroups};
 use crate::config::definition::Importance::{Low, Medium};
 use crate::config::definition::Type::{Boolean, Int, List, Long, String};

@@ -1,6 +1,6 @@
 //! Logs: segments, retention, compaction, flushing; most are the defaults of topics.
 
-use super::{MAX_INT, MAX_LONG, row};
+use super::rows::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Feature::TieredStorage;
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Double, Int, List, Long, String};

@@ -1,10 +1,13 @@
 //! Settings of Jackdaw's own, which Kafka does not know.
 
-use super::{MAX_LONG, row};
+use super::rows::{MAX_LONG, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Int, List, Long, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
+
+/// The topic setting that protects a topic and its records from deletion.
+pub const DELETION_PROTECTION: &str = "deletion.protection.enable";
 
 /// The topic setting that trades the durability of acks=all for speed.
 pub const WRITE_CACHING: &str = "write.caching";
@@ -26,7 +29,7 @@ pub const METRICS_LISTENER: &str = "metrics.listener";
 
 pub(super) const TOPIC_DEFS: &[Def] = &[
     row(
-        crate::config::protection::ENABLE,
+        DELETION_PROTECTION,
         Boolean,
         Some("false"),
         Check::Any,

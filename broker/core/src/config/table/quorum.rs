@@ -1,6 +1,6 @@
 //! The metadata quorum and the controller.
 
-use super::{MAX_INT, MAX_LONG, row};
+use super::rows::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Int, List, Long, String};
 use crate::config::definition::Update::ReadOnly;

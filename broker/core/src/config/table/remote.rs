@@ -1,6 +1,6 @@
 //! Tiered storage: Kafka's settings (KIP-405), then Jackdaw's own.
 
-use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, row};
+use super::rows::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, row};
 use crate::config::definition::Feature::TieredStorage;
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Double, Int, Long, Password, String};

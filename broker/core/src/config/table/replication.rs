@@ -1,6 +1,6 @@
 //! Replication between brokers.
 
-use super::{MAX_INT, MAX_LONG, row};
+use super::rows::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Int, Long, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};

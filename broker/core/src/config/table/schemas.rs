@@ -1,11 +1,17 @@
 //! Settings of the Schema Registry and of the validation of records, which Kafka does not know.
 
-use super::{MAX_LONG, row};
+use super::rows::{MAX_LONG, row};
 use crate::config::definition::Importance::{Low, Medium};
 use crate::config::definition::Type::{Boolean, Long, String};
 use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
-use crate::config::schemas::{LISTENER, MANAGED, MAX_BYTES, SECURITY_LISTENER};
+
+/// Marks `_schemas` as the built-in registry's. It is in the metadata, so nodes without the listener protect the topic too.
+pub(in crate::config) const MANAGED: &str = "schema.registry.managed";
+/// The address of the registry's HTTP API.
+pub const LISTENER: &str = "schema.registry.listener";
+pub(in crate::config) const SECURITY_LISTENER: &str = "schema.registry.security.listener";
+pub(in crate::config) const MAX_BYTES: &str = "schema.registry.max.bytes";
 
 const STRATEGIES: &[&str] = &[
     "io.confluent.kafka.serializers.subject.TopicNameStrategy",

@@ -1,6 +1,6 @@
 //! SASL, delegation tokens and authorization.
 
-use super::{FIXED_TOKEN_TIMES, MAX_INT, MAX_LONG, NO_ASSERTIONS, NO_JAVA_CLASSES, ONLY_BUILT_IN, row};
+use super::rows::{FIXED_TOKEN_TIMES, MAX_INT, MAX_LONG, NO_ASSERTIONS, NO_JAVA_CLASSES, ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Double, Int, List, Long, Password, Short, String};
 use crate::config::definition::Update::{ClusterWide, PerBroker, ReadOnly};

@@ -1,6 +1,6 @@
 //! The server itself: identity, listeners, connections, requests, quotas, metrics.
 
-use super::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, ONLY_BUILT_IN, row};
+use super::rows::{MAX_INT, MAX_LONG, NO_JAVA_CLASSES, ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, Int, List, Long, String};
 use crate::config::definition::Update::{ClusterWide, PerBroker, ReadOnly};

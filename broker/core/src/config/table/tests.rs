@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::*;
+use crate::config::definition::{Check, Type};
 use crate::config::{Config, ConfigSources, TopicConfig, Values};
 
 /// What alone changes nothing, with the reason.

@@ -1,6 +1,6 @@
 //! TLS: keys and certificates, of one listener with the prefix `listener.name.NAME.`, of all without it.
 
-use super::{ONLY_BUILT_IN, row};
+use super::rows::{ONLY_BUILT_IN, row};
 use crate::config::definition::Importance::{Low, Medium};
 use crate::config::definition::Type::{Boolean, Class, List, Password, String};
 use crate::config::definition::Update::{PerBroker, ReadOnly};

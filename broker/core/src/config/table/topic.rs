@@ -1,6 +1,6 @@
 //! Settings of one topic.
 
-use super::{MAX_INT, MAX_LONG, row};
+use super::rows::{MAX_INT, MAX_LONG, row};
 use crate::config::definition::Feature::{ShareGroups, TieredStorage};
 use crate::config::definition::Importance::Medium;
 use crate::config::definition::Type::{Boolean, Double, Int, List, Long, String};

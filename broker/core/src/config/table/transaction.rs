@@ -1,6 +1,6 @@
 //! Transactions, producer ids and the share coordinator's state topic.
 
-use super::{MAX_INT, MAX_SHORT, row};
+use super::rows::{MAX_INT, MAX_SHORT, row};
 use crate::config::definition::Feature::ShareGroups;
 use crate::config::definition::Importance::{High, Low, Medium};
 use crate::config::definition::Type::{Boolean, Int, Short};
