@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::Guard;
-use jackdaw_broker_core::config::{Config, authorization};
+use jackdaw_broker_core::config::Config;
 use jackdaw_protocol::guard;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, CLUSTER, Index, Operation, Permission, ResourceType};
@@ -63,7 +63,7 @@ type AuthorizationResult = (bool, Basis);
 impl Authorizer {
     /// The one that the configuration asks for.
     pub fn of(config: &Config) -> Option<Authorizer> {
-        let asked = authorization::asked_for(config)?;
+        let asked = config.authorization.clone()?;
         let lacks_acls = AtomicBool::new(false);
         Some(Authorizer { super_users: asked.super_users, allows_unruled: asked.allows_unruled, lacks_acls })
     }

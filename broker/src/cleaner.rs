@@ -190,8 +190,7 @@ impl Cleaner {
 
     /// What the other replicas allow a round of this log to remove; none if there are no others.
     fn removal_limits(&self, log: &Log) -> Option<RemovalLimits> {
-        let wait_ms = self.config.load().get("log.cleaner.replica.wait.ms").and_then(|ms| ms.parse().ok());
-        let wait = wait_ms.map_or(Duration::MAX, Duration::from_millis);
+        let wait = Duration::from_millis(self.config.load().log_cleaner_replica_wait_ms);
         let topics = self.topics.as_ref()?;
         let image = topics.image();
         let state =
@@ -329,7 +328,7 @@ impl Cleaner {
 
     /// Whether a restore or a recovery awaits confirmation. Until that hold has an end, it applies only to restored records.
     fn is_held(&self, log: &Log, now_ms: i64) -> bool {
-        match self.config.load().deletion_hold_until_ms() {
+        match self.config.load().log_deletion_hold_until_ms {
             HOLD_NOT_STARTED => {
                 let partition = self.topics.as_ref().and_then(|topics| topics.partition(log.topic(), log.partition()));
                 partition.is_some_and(|partition| partition.tier().has_backup())

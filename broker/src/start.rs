@@ -206,7 +206,7 @@ impl Broker {
         let registry_port = RegistryPort::reserve(&config).await?;
         let mut metrics_listener = MetricsListener::new(&early.clock, progress);
         metrics_listener.monitor.hold_readiness(is_held);
-        if let Some((host, port)) = config.metrics_listener() {
+        if let Some((host, port)) = config.metrics_listener.clone() {
             metrics_listener.listen(DedicatedRuntime::start("metrics")?, &early.supervisor, host, port).await?;
         }
         let readers = key_refresh::begin(&early.authentication, &config, &early.supervisor).await;

@@ -98,7 +98,7 @@ pub fn store_config(config: &Config) -> Option<StoreConfig> {
         endpoint: settings.endpoint.clone(),
         region: settings.region.clone(),
         access_key: settings.access_key_id.clone(),
-        secret_key: config.remote_secret_access_key().map(str::to_owned),
+        secret_key: config.remote.secret_access_key().map(str::to_owned),
         timeout: Duration::from_millis(settings.request_timeout_ms),
     })
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::disk::FileSystem;
+use crate::segment::BufferBudget;
 
 /// Who says when a record was written: `message.timestamp.type`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -114,6 +115,9 @@ pub struct LogDirOptions {
     pub descriptor_budget: usize,
     /// `log.journal.max.bytes`: how large the two files of the journal may grow together; 0 for none.
     pub journal_bytes: u64,
+    /// `log.journal.buffer.bytes`: the memory for [`Buffering`](crate::Buffering), which directories may share. Without it, no
+    /// append is buffered.
+    pub buffer_budget: Option<Arc<BufferBudget>>,
     /// Stands in for the system's files: for tests of what happens when disks fail. `None` is the system itself.
     pub faults: Option<Arc<dyn FileSystem>>,
     /// The caller brings partitions and metadata from elsewhere together, and left the mark that nobody else may open
@@ -131,6 +135,7 @@ impl LogDirOptions {
             map_budget: 16 * 1024,
             descriptor_budget: 4096,
             journal_bytes: 128 << 20,
+            buffer_budget: None,
             faults: None,
             importing: false,
         }

@@ -162,6 +162,10 @@ impl LogDir {
             shared.checkpointing.lock().extend(startup::checkpointed_logs(&shared.disk)?);
         }
         let has_quarantined = shared.logs.lock().values().any(|log| log.quarantine().is_some());
+        // Only now, because recovery reads the files alone.
+        if let Some(budget) = options.buffer_budget {
+            shared.disk.buffer_budget.get_or_init(|| budget);
+        }
         let threads = options.recovery_threads;
         let (broker_epoch, closed) = (AtomicI64::new(-1), AtomicBool::new(false));
         let dir = LogDir {

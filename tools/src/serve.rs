@@ -202,9 +202,7 @@ fn listeners_for_console(config: &Config) -> Vec<embedded::Listener> {
 }
 
 fn registry_for_console(config: &Config) -> Option<embedded::LocalRegistry> {
-    // Loading the configuration has reported any error.
-    let schemas::Endpoint { host, port, has_tls, security } =
-        schemas::Endpoint::read(&config.values, &config.listeners, &config.controller_listeners).ok()??;
+    let schemas::Endpoint { host, port, has_tls, security } = config.schema_registry.clone()?;
     Some(embedded::LocalRegistry { host, port, has_tls, security: listener_for_console(config, &security) })
 }
 

@@ -6,12 +6,13 @@
 //! - `listener`: the listeners. `advertised`: their addresses where none is given.
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
 //! - [`remote`]: tiered storage. `diskless`: diskless topics. `schemas`: the Schema Registry. `protection`: deletion protection.
-//! - [`internal_topics`]: the configs that the coordinators' topics must keep.
+//! - [`balancer`]: the balancer. [`internal_topics`]: the configs that the coordinators' topics must keep.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 mod advertised;
 pub mod alter;
 pub mod authorization;
+pub mod balancer;
 pub mod broker;
 mod checks;
 pub mod client_metrics;
@@ -61,4 +62,4 @@ pub use sources::{ConfigSources, read_file, read_named_file};
 pub use sources::{PLACEHOLDER_HEADER, is_placeholder, mounts::is_in_image, volumes::unused_volumes};
 pub use topic::{CompressionType, MirrorMode, TopicConfig};
 pub use transactions::TransactionSettings;
-pub use values::{Given, Origin, Values};
+pub use values::Values;

@@ -111,7 +111,7 @@ impl Worked {
 impl Quotas {
     pub fn new(config: &Config) -> Quotas {
         let windows = |(count, seconds)| Windows::new(count, seconds);
-        let (windows, mutation_windows) = (windows(config.quota_windows()), windows(config.mutation_quota_windows()));
+        let (windows, mutation_windows) = (windows(config.quota_windows), windows(config.mutation_quota_windows));
         let book = || Book::new(limits::QUOTA_METERS, windows);
         Quotas {
             is_on: AtomicBool::new(false),

@@ -106,7 +106,7 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
 /// A response with only the fields for `doctor`.
 fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let broker = ctx.broker;
-    let until_ms = broker.config().deletion_hold_until_ms();
+    let until_ms = broker.config().log_deletion_hold_until_ms;
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
     let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
     let rolled_back_ms = broker.topics.rolled_back_to_ms().map_or(0, |time| time.max(1));

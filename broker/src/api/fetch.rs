@@ -221,12 +221,11 @@ impl Fetch {
             let consumer = ConsumerRead { read_committed, may_use_follower, rack: client.rack.as_deref(), is_isolated };
             return set.read(&ReadFor::Consumer(consumer), self.bounds, &broker.cold_reads);
         };
-        let rate = || broker.config().get("leader.replication.throttled.rate").and_then(|rate| rate.parse().ok());
         let pointer_budget = Cell::new(RESPONSE_SLICE_BYTES);
         let follower = FollowerRead {
             id,
             view: broker.topics.view(),
-            throttled_rate: &|| rate().unwrap_or(f64::MAX),
+            throttled_rate: &|| broker.config().leader_replication_throttled_rate as f64,
             recovery_rate: &|| crate::partition::throttle::recovery_rate(&broker.config()),
             is_electable: &|partition: &Partition| replica::is_electable(broker, partition, id),
             pointer_budget: client.flags.accepts_pointers.then_some(&pointer_budget),

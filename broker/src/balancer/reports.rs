@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::balancer::Mode;
+use jackdaw_broker_core::config::balancer::Mode;
 use jackdaw_broker_core::controller::balancer::loads::{PartitionReport, Report};
 use jackdaw_broker_core::controller::log_election::PartitionId;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};

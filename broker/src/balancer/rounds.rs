@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use jackdaw_balancer::THROTTLE;
 use jackdaw_balancer::status::Status;
-use jackdaw_broker_core::controller::balancer::{Balancer, Change, Mode, Settings};
+use jackdaw_broker_core::config::balancer::Mode;
+use jackdaw_broker_core::controller::balancer::{Balancer, Change, Settings};
 use jackdaw_broker_core::controller::reassign::in_progress;
 use jackdaw_broker_core::metadata::image::{Configs, Image};
 use jackdaw_broker_core::metadata::record::Record;

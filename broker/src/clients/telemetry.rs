@@ -49,7 +49,7 @@ pub(crate) struct Telemetry {
 impl Telemetry {
     pub(crate) fn new(config: &Config) -> Telemetry {
         Telemetry {
-            is_enabled: config.metrics_listener().is_some(),
+            is_enabled: config.metrics_listener.is_some(),
             max_bytes: config.telemetry_max_bytes,
             subscriptions: Mutex::default(),
             instances: Mutex::default(),

@@ -149,10 +149,13 @@ pub(crate) fn last_failure(broker: &Broker, topic: &str) -> Option<(Duration, St
 pub(crate) fn with_defaults(broker: &Broker, name: &str) -> CreatableTopic {
     let config = broker.config();
     // With -1, the controller's default applies.
-    let is_set = |name| config.values.given(name).is_some();
     let command = coordinator::coordinators_topic(&config, name, false).unwrap_or_else(|| CreateTopic {
-        partitions: if is_set("num.partitions") { config.num_partitions } else { -1 },
-        replication_factor: if is_set("default.replication.factor") { config.default_replication_factor } else { -1 },
+        partitions: if config.is_num_partitions_set { config.num_partitions } else { -1 },
+        replication_factor: if config.is_default_replication_factor_set {
+            config.default_replication_factor
+        } else {
+            -1
+        },
         ..CreateTopic::with_defaults(name)
     });
     let text = StrBytes::from_string;

@@ -242,12 +242,10 @@ fn quorum_options(config: &Config, directory: &std::path::Path, cluster_id: &str
         (true, false) => Voters::AsStored,
     };
     let election = Duration::from_millis(config.controller_quorum_election_timeout_ms);
-    let number = |key| config.get(key).and_then(|value| value.parse::<u64>().ok());
-    let snapshot_bytes = number("metadata.log.max.record.bytes.between.snapshots");
-    let snapshot_interval = number("metadata.log.max.snapshot.interval.ms");
+    let snapshot_interval = Duration::from_millis(config.metadata_log_max_snapshot_interval_ms);
     Options {
-        snapshot_bytes: snapshot_bytes.unwrap_or(20 << 20),
-        snapshot_interval: snapshot_interval.filter(|ms| *ms > 0).map(Duration::from_millis),
+        snapshot_bytes: config.metadata_log_max_record_bytes_between_snapshots,
+        snapshot_interval: (!snapshot_interval.is_zero()).then_some(snapshot_interval),
         address,
         election_timeout: election,
         heartbeat: election / 5,

@@ -77,8 +77,8 @@ type AddReport<'a> = &'a (dyn Fn(BrokerRegistrationRequest) -> BrokerRegistratio
 
 /// Registers the broker, and retries until that succeeds or can never succeed. `add_report` adds fields to each request.
 pub(super) async fn register(broker: &Arc<Broker>, add_report: AddReport<'_>) -> Result<(), Refused> {
-    let patience = broker.config().get("initial.broker.registration.timeout.ms").and_then(|ms| ms.parse().ok());
-    let until = broker.clock.monotonic() + Duration::from_millis(patience.unwrap_or(60_000));
+    let timeout = Duration::from_millis(broker.config().initial_broker_registration_timeout_ms);
+    let until = broker.clock.monotonic() + timeout;
     let mut told = String::new();
     loop {
         let request = add_report(registration(broker));
@@ -511,7 +511,7 @@ fn named<T: Copy + Ord, K: Ord>(mut partitions: Vec<T>, most: usize, turn: usize
 
 fn has_controlled_shutdown(broker: &Broker) -> bool {
     let has_others = broker.topics.image().brokers.keys().any(|id| *id != broker.node_id());
-    has_others && broker.lifecycle.epoch() >= 0 && broker.config().get("controlled.shutdown.enable") != Some("false")
+    has_others && broker.lifecycle.epoch() >= 0 && broker.config().controlled_shutdown_enable
 }
 
 /// Before a shutdown, waits for as long as followers are catching up with this broker's partitions.

@@ -368,8 +368,7 @@ fn begin_or_end(broker: &Broker, now: Duration, begins: bool) {
 }
 
 fn unresponsive_timeout(config: &Config) -> Duration {
-    let explicit = config.get("broker.unresponsive.timeout.ms").and_then(|ms| ms.trim().parse().ok());
-    Duration::from_millis(explicit.unwrap_or(config.broker_session_timeout_ms / 6))
+    Duration::from_millis(config.broker_unresponsive_timeout_ms.unwrap_or(config.broker_session_timeout_ms / 6))
 }
 
 /// Checks the sessions. Returns the actions that are due, and the time until the next check.

@@ -27,10 +27,9 @@ pub(crate) struct UploadQueue<T> {
 
 impl<T> UploadQueue<T> {
     pub(crate) fn new(config: &Config) -> UploadQueue<T> {
-        let time = |name| Duration::from_millis(config.get(name).and_then(|ms| ms.trim().parse().ok()).unwrap_or(0));
         UploadQueue {
-            interval: time("diskless.upload.interval.ms"),
-            timeout: time("diskless.fallback.ms"),
+            interval: Duration::from_millis(config.diskless_upload_interval_ms),
+            timeout: Duration::from_millis(config.diskless_fallback_ms),
             is_suspended: AtomicBool::new(false),
             partitions: Mutex::default(),
             bytes: AtomicUsize::new(0),

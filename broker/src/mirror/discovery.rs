@@ -14,8 +14,7 @@ use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResult
 use jackdaw_protocol::messages::{DescribeConfigsRequest, ResponseError};
 use jackdaw_security::acl::Operation;
 use jackdaw_security::client::kerberos_client;
-use jackdaw_security::sasl::allowed_urls::{self, ALLOWED_URLS};
-use jackdaw_security::sasl::kerberos::ALLOWED_KEYTABS;
+use jackdaw_security::sasl::allowed_urls;
 use jackdaw_security::tls::requested_keys;
 use tokio::sync::Semaphore;
 use uuid::Uuid;
@@ -102,9 +101,9 @@ fn check_properties(broker: &Broker, name: &str, mirror: &Mirror) -> Result<(), 
     if (stored != Some(&mirror.properties.0) || !has_same_source)
         && let Some(client) = kerberos_client(&mirror.properties.0).map_err(|error| error.to_string())?
     {
-        client.check_for_mirror(config.get(ALLOWED_KEYTABS).unwrap_or_default())?;
+        client.check_for_mirror(&config.sasl.mirror_allowed_keytabs)?;
     }
-    allowed_urls::check(&mirror.properties.0, stored, config.get(ALLOWED_URLS).unwrap_or_default())
+    allowed_urls::check(&mirror.properties.0, stored, config.sasl.mirror_allowed_urls.reveal())
 }
 
 /// The current settings of those of `topics` whose settings the principal may read, or why a topic is unavailable.

@@ -81,13 +81,6 @@ struct Watched {
     applied: tokio::sync::Mutex<Arc<Config>>,
 }
 
-/// Whether the dynamic TLS settings of a listener differ.
-fn differ_dynamically(listener: &str, before: &Config, after: &Config) -> bool {
-    let prefix = format!("listener.name.{}.ssl.", listener.to_ascii_lowercase());
-    let (before, after) = (&before.values.dynamic, &after.values.dynamic);
-    before.keys().chain(after.keys()).any(|name| name.starts_with(&prefix) && before.get(name) != after.get(name))
-}
-
 /// The TLS settings of outgoing connections.
 pub struct Dial(Target);
 
@@ -254,7 +247,7 @@ impl Tls {
         }
         let now_s = u64::try_from(watched.clock.now_ms()).unwrap_or(0) / 1000;
         for (listener, endpoint) in &self.endpoints {
-            if !differ_dynamically(listener, &applied, &current) {
+            if applied.has_same_dynamic_tls(&current, listener) {
                 continue;
             }
             let (listener, endpoint, config) = (listener.clone(), endpoint.clone(), current.clone());

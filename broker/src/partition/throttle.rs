@@ -10,8 +10,7 @@ const ALLOWANCE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The limit of this broker's recovery traffic in each direction, in bytes a second.
 pub(crate) fn recovery_rate(config: &Config) -> f64 {
-    let names = ["replica.recovery.override.bytes.per.second", "replica.recovery.max.bytes.per.second"];
-    names.iter().find_map(|name| config.get(name)?.trim().parse().ok()).unwrap_or(f64::MAX)
+    config.replica_recovery_override_bytes_per_second.unwrap_or(config.replica_recovery_max_bytes_per_second) as f64
 }
 
 /// Lets a replica that is catching up receive newly produced records on top of the recovery rate, so that it catches up however

@@ -155,7 +155,7 @@ impl View {
             client_access: AtomicU8::new(ClientAccess::Open as u8),
             session: Duration::from_millis(config.broker_session_timeout_ms),
             heard_until: AtomicU64::new(0),
-            selects_by_rack: selects_by_rack(config.get("replica.selector.class")),
+            selects_by_rack: config.selects_replica_by_rack,
             brokers: ArcSwap::default(),
             undeletions: Mutex::default(),
             largest_batch: AtomicUsize::new(0),
@@ -497,9 +497,4 @@ impl View {
 
 fn millis_or_max(time: Option<Duration>) -> u64 {
     time.and_then(|it| it.as_millis().try_into().ok()).unwrap_or(u64::MAX)
-}
-
-/// Whether `replica.selector.class` names Kafka's `RackAwareReplicaSelector`, the only supported selector.
-fn selects_by_rack(class: Option<&str>) -> bool {
-    class.is_some_and(|class| class.rsplit('.').next() == Some("RackAwareReplicaSelector"))
 }

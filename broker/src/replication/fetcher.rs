@@ -127,9 +127,8 @@ enum FetchOutcome {
 impl Fetcher {
     /// A fetcher of partitions that `leader` leads.
     pub(super) fn new(broker: Arc<Broker>, leader: i32, assigned: Arc<Assigned>, throttle: Arc<Throttle>) -> Fetcher {
-        let timeout_ms = broker.config().get("replica.socket.timeout.ms").and_then(|ms| ms.parse().ok());
         Fetcher {
-            socket_timeout: Duration::from_millis(timeout_ms.unwrap_or(30_000)),
+            socket_timeout: Duration::from_millis(broker.config().replica_socket_timeout_ms),
             progress: Progress::new(leader),
             downloader: Downloader::new(&broker).filter(|_| assigned.traffic == Traffic::Diskless),
             catch_up: (assigned.traffic == Traffic::CatchUp).then(CatchUp::default),
@@ -390,8 +389,7 @@ impl Fetcher {
     }
 
     fn throttled_rate(&self) -> f64 {
-        let rate = self.broker.config().get("follower.replication.throttled.rate").and_then(|rate| rate.parse().ok());
-        rate.unwrap_or(f64::MAX)
+        self.broker.config().follower_replication_throttled_rate as f64
     }
 
     fn longest_pause(&self) -> Duration {

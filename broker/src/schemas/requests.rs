@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jackdaw_broker_core::config::schemas::{self as settings, TOPIC, is_managed};
+use jackdaw_broker_core::config::schemas::{TOPIC, is_managed};
 use jackdaw_broker_core::metadata::read_only;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_schemas::api::{self, ApiError, Code, Environment, Outcome, Permissions, Request};
@@ -210,7 +210,7 @@ fn decide(broker: &Broker, registry: &Registry, (request, caller): &(Request, Ca
     let environment = Environment {
         permissions: acls.as_ref().map(|it| it as &dyn Permissions),
         cluster_id: broker.cluster_id(),
-        max_bytes: settings::max_bytes(&broker.config().values),
+        max_bytes: broker.config().schema_registry_max_bytes,
     };
     api::respond(registry, request, &environment)
 }

@@ -45,9 +45,7 @@ struct Server {
 impl RegistryPort {
     /// `None` if the registry is off.
     pub(crate) async fn reserve(config: &Config) -> Result<Option<RegistryPort>, ListenError> {
-        // Loading the configuration has reported any error.
-        let endpoint = Endpoint::read(&config.values, &config.listeners, &config.controller_listeners);
-        let Ok(Some(endpoint)) = endpoint else { return Ok(None) };
+        let Some(endpoint) = config.schema_registry.clone() else { return Ok(None) };
         Ok(Some(RegistryPort { reserved: reserve(LISTENER, &endpoint.host, endpoint.port).await?, endpoint }))
     }
 

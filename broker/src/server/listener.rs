@@ -72,7 +72,7 @@ fn door(listener: &str, peer: SocketAddr, broker: &Broker) -> Door {
     let (config, address) = (broker.config(), peer.ip());
     let mut rates = Rates { listener: config.max_connection_creation_rate_of(listener), ..Rates::default() };
     if !broker.is_for_nodes(listener) {
-        rates.broker = config.max_connection_creation_rate();
+        rates.broker = config.max_connection_creation_rate;
     }
     if broker.serving(listener) == Serving::Clients {
         rates.address = broker.quotas.connections_from(address, is_at);

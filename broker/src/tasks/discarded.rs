@@ -75,7 +75,7 @@ async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
     let (mut known_topics, mut has_warned, began) = (HashSet::new(), false, broker.clock.monotonic());
     let mut image = Arc::<Image>::default();
     for round in 0_u64.. {
-        let limits = broker.config().discard_limits();
+        let limits = broker.config().discard_limits;
         dir.set_discard_limits(limits);
         let before = std::mem::replace(&mut image, broker.topics.image());
         for id in deleted_topics::changed_since(&image, &before) {

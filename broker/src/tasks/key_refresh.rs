@@ -57,11 +57,11 @@ struct Pace {
 
 impl Pace {
     fn of(config: &Config) -> Pace {
-        let ms = |name: &str| config.get(name).and_then(|ms| ms.parse().ok()).map(Duration::from_millis);
-        let refresh = ms("sasl.oauthbearer.jwks.endpoint.refresh.ms").unwrap_or(Duration::from_secs(3600));
-        let backoff = ms("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms").unwrap_or(Duration::from_millis(100));
-        let longest = ms("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms").unwrap_or(PAUSE);
-        Pace { refresh, backoff, longest }
+        Pace {
+            refresh: Duration::from_millis(config.sasl.jwks_refresh_ms),
+            backoff: Duration::from_millis(config.sasl.jwks_retry_backoff_ms),
+            longest: Duration::from_millis(config.sasl.jwks_retry_backoff_max_ms),
+        }
     }
 
     /// The pauses between failed attempts.

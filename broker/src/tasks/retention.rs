@@ -159,7 +159,7 @@ impl Round<'_> {
     fn look(&self, candidates: &[(Arc<Log>, Result<Outlook, StorageError>)]) -> Vec<(Arc<Partition>, Outlook)> {
         let mut found = Vec::new();
         let registry = self.broker.topics.registry();
-        let held_until_ms = self.broker.config().deletion_hold_until_ms();
+        let held_until_ms = self.broker.config().log_deletion_hold_until_ms;
         for (log, outlook) in candidates {
             let hosted = registry.topic(log.topic()).and_then(|topic| topic.partition(log.partition()).ok());
             let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), log)) else { continue };

@@ -130,9 +130,8 @@ impl Topics {
 
     /// Says that the file's `min.insync.replicas` is not the one that holds: whoever changed it there expects it to.
     fn tell_other_min_isr(&self, all: &Configs) {
-        let config = self.store.config.load();
-        let file = config.values.fixed.get(MIN_ISR).map(|given| given.value.trim());
-        if let (Some(file), Some(all)) = (file, all.get(MIN_ISR).filter(|all| Some(all.trim()) != file)) {
+        let file = self.store.config.load().static_min_insync_replicas;
+        if let (Some(file), Some(all)) = (file, all.get(MIN_ISR).filter(|all| all.trim().parse().ok() != file)) {
             tracing::warn!(
                 "{MIN_ISR}={file} in this broker's configuration is overridden by the cluster-wide value {all}. To \
                  change that: kafka-configs.sh --entity-type brokers --entity-default --alter --add-config \

@@ -77,14 +77,10 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>, supervisor: &Arc<Supervi
         return Err(DirsError::AllNew { metadata, cluster_id });
     }
     let workers = Workers::start(supervisor)?;
-    let buffers = BufferBudget::new(config.get("log.journal.buffer.bytes").and_then(|it| it.parse().ok()).unwrap_or(0));
     let (mut flushers, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
     for (path, opened) in open_all(config, clock, &mut cluster_id) {
         match opened {
             Ok(dir) => {
-                if config.log_journal_max_bytes > 0 {
-                    dir.set_buffer_budget(buffers.clone());
-                }
                 flushers.push(Flusher::start(Arc::new(dir), clock.clone(), workers.clone(), supervisor.clone())?);
             }
             Err(error) if is_mistake(&error) => mistake = mistake.or(Some(error)),
@@ -119,8 +115,10 @@ fn open_all<'a>(
     let is_fresh = |path: &&PathBuf| matches!(cluster_id_of(path), Ok(None));
     let (mut fresh, mut next): (Vec<_>, Vec<_>) = config.log_dirs.iter().partition(is_fresh);
     let mut results = Vec::with_capacity(config.log_dirs.len());
+    let shared = options(config);
     loop {
-        results.extend(in_parallel(&next, |path| (*path, open_one(path, cluster_id.clone(), config, clock))));
+        let options = LogDirOptions { cluster_id: cluster_id.clone(), ..shared.clone() };
+        results.extend(in_parallel(&next, |path| (*path, open_one(path, options.clone(), config, clock))));
         if cluster_id.is_none() {
             *cluster_id = results.iter().find_map(|(_, dir)| Some(dir.as_ref().ok()?.cluster_id().to_owned()));
         }
@@ -155,28 +153,24 @@ pub(crate) fn in_parallel<D: Sync, T: Send>(dirs: &[D], work: impl Fn(&D) -> T +
     })
 }
 
-fn open_one(path: &Path, cluster_id: Option<String>, config: &Config, clock: &Arc<Clock>) -> Result<LogDir, OpenError> {
+fn open_one(path: &Path, options: LogDirOptions, config: &Config, clock: &Arc<Clock>) -> Result<LogDir, OpenError> {
     let defaults = config.topic_defaults.log();
     let report = RecoveryReport::new(clock);
-    let options = options(cluster_id, config);
     #[cfg(test)]
     let options = tests::with_injected_faults(path, options);
     LogDir::open(path, options, &|_| defaults.clone(), &|progress| report.note(path, &progress))
 }
 
-/// Recovery waits for a read of each log, so Kafka's default of two threads leaves most of a disk's operations unused.
-const RECOVERY_THREADS: usize = 16;
-
-/// How each directory is opened.
-fn options(cluster_id: Option<String>, config: &Config) -> LogDirOptions {
-    let mut options = LogDirOptions::new(config.node_id);
-    options.cluster_id = cluster_id;
-    let is_set = config.given("num.recovery.threads.per.data.dir").is_some();
-    options.recovery_threads = if is_set { config.num_recovery_threads_per_data_dir } else { RECOVERY_THREADS };
-    options.journal_bytes = config.log_journal_max_bytes as u64;
-    options.map_budget = map_budget(config.log_dirs.len());
-    options.descriptor_budget = open_files_max() / 2 / config.log_dirs.len().max(1);
-    options
+/// How each directory is opened. Clones share the budget of the tail buffers.
+fn options(config: &Config) -> LogDirOptions {
+    LogDirOptions {
+        recovery_threads: config.num_recovery_threads_per_data_dir,
+        journal_bytes: config.log_journal_max_bytes as u64,
+        buffer_budget: (config.log_journal_max_bytes > 0).then(|| BufferBudget::new(config.log_journal_buffer_bytes)),
+        map_budget: map_budget(config.log_dirs.len()),
+        descriptor_budget: open_files_max() / 2 / config.log_dirs.len().max(1),
+        ..LogDirOptions::new(config.node_id)
+    }
 }
 
 /// What the process may have open. Connections need their part.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use jackdaw_broker_core::controller::balancer::{Mode, Settings};
+use jackdaw_broker_core::config::balancer::Mode;
+use jackdaw_broker_core::controller::balancer::Settings;
 use parking_lot::MutexGuard;
 use uuid::Uuid;
 

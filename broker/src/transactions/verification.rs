@@ -62,10 +62,9 @@ struct RetryPolicy {
 
 impl RetryPolicy {
     fn of(config: &Config) -> RetryPolicy {
-        let ms = |name| Duration::from_millis(config.get(name).and_then(|ms| ms.parse().ok()).unwrap_or(0));
         RetryPolicy {
-            pause: ms("add.partitions.to.txn.retry.backoff.ms"),
-            max_duration: ms("add.partitions.to.txn.retry.backoff.max.ms"),
+            pause: Duration::from_millis(config.transactions.add_partitions_backoff_ms),
+            max_duration: Duration::from_millis(config.transactions.add_partitions_backoff_max_ms),
         }
     }
 

@@ -97,11 +97,6 @@ impl LogDir {
         self.shared.journal.used_and_total_bytes()
     }
 
-    /// Lets appends use [`Buffering`](crate::Buffering) within `budget`. Must precede the first append or read.
-    pub fn set_buffer_budget(&self, budget: Arc<BufferBudget>) {
-        self.shared.disk.buffer_budget.get_or_init(|| budget);
-    }
-
     /// The memory budget of the tail buffers, if it was set.
     pub fn buffer_budget(&self) -> Option<&BufferBudget> {
         self.shared.disk.buffer_budget.get().map(|budget| &**budget)

@@ -29,8 +29,10 @@ impl<F: FileSystem + 'static> Node<F> {
     fn on(disk: impl FnOnce(&Path) -> F, config: LogConfig, budget: usize) -> Node<F> {
         let temp = fast_temp();
         let (disk, budget) = (Arc::new(disk(temp.path())), BufferBudget::new(budget));
-        let dir = open_with(temp.path(), &config, |options| options.faults = Some(disk.clone()));
-        dir.set_buffer_budget(budget.clone());
+        let dir = open_with(temp.path(), &config, |options| {
+            options.faults = Some(disk.clone());
+            options.buffer_budget = Some(budget.clone());
+        });
         dir.tend_journal().unwrap();
         Node { temp, disk, dir, budget, config }
     }
@@ -119,8 +121,10 @@ fn a_thousand_small_appends_share_a_few_writes_and_are_never_read_back() {
 #[test]
 fn journal_takes_more_logs_than_there_are_descriptors() {
     let temp = fast_temp();
-    let dir = open_with(temp.path(), &LogConfig::default(), |options| options.descriptor_budget = 8);
-    dir.set_buffer_budget(BufferBudget::new(1 << 20));
+    let dir = open_with(temp.path(), &LogConfig::default(), |options| {
+        options.descriptor_budget = 8;
+        options.buffer_budget = Some(BufferBudget::new(1 << 20));
+    });
     dir.clear_suspects().and_then(|()| dir.tend_journal()).unwrap();
     let create = |partition| dir.create(TOPIC, Uuid::from_u128(7), partition, LogConfig::default()).unwrap();
     let logs: Vec<_> = (0..100).map(create).collect();

@@ -170,13 +170,12 @@ fn disk_at(root: &std::path::Path, has_buffers: bool) -> Arc<Faulty> {
 
 fn open_on(disk: &Arc<Faulty>, root: &std::path::Path, config: &LogConfig) -> LogDir {
     let disk = Arc::clone(disk);
-    let dir = open_with(root, config, |o| {
+    open_with(root, config, |o| {
         o.recovery_threads = 1;
         o.journal_bytes = JOURNAL_BYTES;
         o.faults = Some(disk);
-    });
-    dir.set_buffer_budget(BufferBudget::new(1 << 20));
-    dir
+        o.buffer_budget = Some(BufferBudget::new(1 << 20));
+    })
 }
 
 /// Runs one history; `Err` with the panic, and what is known of the model, if it failed.

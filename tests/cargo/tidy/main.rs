@@ -16,6 +16,7 @@ mod manual;
 mod names;
 mod order;
 mod paths;
+mod settings;
 mod tree;
 
 /// Fails with all findings at once.

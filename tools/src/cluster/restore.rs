@@ -24,7 +24,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use jackdaw_broker::tiering::store_config;
-use jackdaw_broker_core::config::{Config, ConfigSources, authorization};
+use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::controller::restore::Restore;
 use jackdaw_broker_core::metadata::tiered::Owner;
 use jackdaw_client::{escape, human};
@@ -286,7 +286,7 @@ async fn take_over(job: &Job<'_>, preview: &Contents) -> Result<(), CliError> {
 
 /// Why the restore would lose or expose records without the operator's consent.
 fn objection(contents: &Contents, args: &RestoreArgs, config: &Config) -> Option<String> {
-    let is_open = contents.needs_authorizer && authorization::asked_for(config).is_none();
+    let is_open = contents.needs_authorizer && config.authorization.is_none();
     let loss = missing_objects(contents).filter(|_| !args.accept_data_loss);
     loss.map(|loss| format!("{loss}: wait if the bucket is still being replicated, or pass --accept-data-loss")).or_else(|| {
         (is_open && !args.without_authorizer).then(|| {

@@ -27,14 +27,15 @@ pub struct Authorization {
     pub allows_unruled: bool,
 }
 
-/// None where nobody asks for one: then everybody may do everything.
-pub fn asked_for(config: &Config) -> Option<Authorization> {
-    let values = &config.values;
-    class(values)?;
-    Some(Authorization {
-        super_users: super_users(values).filter_map(|name| name.parse().ok()).collect(),
-        allows_unruled: allows_unruled(values),
-    })
+impl Authorization {
+    /// None without an authorizer.
+    pub(super) fn from_values(values: &Values) -> Option<Authorization> {
+        class(values)?;
+        Some(Authorization {
+            super_users: super_users(values).filter_map(|name| name.parse().ok()).collect(),
+            allows_unruled: allows_unruled(values),
+        })
+    }
 }
 
 /// Fails if the cluster requires an authorizer, and this node neither has one nor opts out in its static settings.

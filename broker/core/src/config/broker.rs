@@ -7,13 +7,16 @@ use std::path::PathBuf;
 
 use jackdaw_storage::discard::Limits;
 
+use super::authorization::Authorization;
+use super::balancer::BalancerSettings;
 use super::group::{ConsumerGroupSettings, ShareCoordinatorSettings, ShareGroupSettings, StreamsGroupSettings};
 use super::listener::{Listener, http_address};
 use super::memory::MemoryLimits;
 use super::quorum::{self, Voter};
-use super::remote::RemoteSettings;
+use super::remote::{DELETION_HOLD, RemoteSettings};
 use super::roles::Roles;
 use super::sasl::Sasl;
+use super::schemas::Endpoint;
 use super::size_rule;
 use super::table;
 use super::topic::TopicConfig;
@@ -25,7 +28,7 @@ const CREATION_RATE: &str = "max.connection.creation.rate";
 /// Every setting the broker acts on. Times are milliseconds, sizes bytes; "no limit" is the largest value of the type.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Config {
-    /// The values behind the fields, and those of all other settings.
+    /// The text of all settings, for listings such as DescribeConfigs.
     pub values: Values,
 
     // identity
@@ -51,9 +54,13 @@ pub struct Config {
     pub max_connections: usize,
     pub max_connections_per_ip: usize,
     pub max_connections_per_ip_overrides: Vec<(String, usize)>,
+    /// Per second; none for no limit.
+    pub max_connection_creation_rate: Option<f64>,
     /// None never closes an idle connection.
     pub connections_max_idle_ms: Option<u64>,
     pub request_timeout_ms: u64,
+    /// The host and port at which metrics are served, if they are.
+    pub metrics_listener: Option<(String, u16)>,
 
     // requests
     pub message_max_bytes: usize,
@@ -61,16 +68,31 @@ pub struct Config {
     pub max_incremental_fetch_session_cache_slots: usize,
     pub max_request_partition_size_limit: usize,
     pub telemetry_max_bytes: usize,
+    /// `quota.window.num` and `quota.window.size.seconds`.
+    pub quota_windows: (usize, usize),
+    /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
+    pub mutation_quota_windows: (usize, usize),
 
     // topics
     pub num_partitions: i32,
+    pub is_num_partitions_set: bool,
     pub default_replication_factor: i16,
+    pub is_default_replication_factor_set: bool,
     pub auto_create_topics_enable: bool,
     pub delete_topic_enable: bool,
+    /// None leaves it to the cluster's default.
+    pub delete_topic_undo_enable: Option<bool>,
+    /// `min.insync.replicas` in the static configuration, which a dynamic value overrides.
+    pub static_min_insync_replicas: Option<i32>,
 
     // logs
     pub num_recovery_threads_per_data_dir: usize,
     pub log_journal_max_bytes: usize,
+    pub log_journal_buffer_bytes: usize,
+    pub log_dir_io_timeout_ms: u64,
+    pub log_deletion_hold_until_ms: i64,
+    /// `log.discarded.retention.ms` and `log.discarded.max.disk.percent`.
+    pub discard_limits: Limits,
     pub log_retention_check_interval_ms: u64,
     pub replica_high_watermark_checkpoint_interval_ms: u64,
     /// Bound of all moves into one log directory.
@@ -84,6 +106,7 @@ pub struct Config {
     pub log_cleaner_io_buffer_size: usize,
     pub log_cleaner_io_max_bytes_per_second: f64,
     pub log_cleaner_io_buffer_load_factor: f64,
+    pub log_cleaner_replica_wait_ms: u64,
 
     // replication
     /// None: automatic, see [`super::size_rule`].
@@ -94,9 +117,19 @@ pub struct Config {
     pub replica_fetch_backoff_ms: u64,
     pub replica_lag_time_max_ms: u64,
     pub replica_stall_time_max_ms: u64,
+    pub replica_slow_removal_enable: bool,
+    pub replica_socket_timeout_ms: u64,
+    /// Whether `replica.selector.class` names Kafka's `RackAwareReplicaSelector`, the only supported selector.
+    pub selects_replica_by_rack: bool,
+    pub replica_recovery_max_bytes_per_second: u64,
+    pub replica_recovery_override_bytes_per_second: Option<u64>,
+    pub leader_replication_throttled_rate: u64,
+    pub follower_replication_throttled_rate: u64,
     pub num_replica_fetchers: usize,
     pub auto_leader_rebalance_enable: bool,
     pub leader_imbalance_check_interval_seconds: u64,
+    pub unclean_leader_election_wait_ms: u64,
+    pub recovery_leader_election_wait_ms: u64,
 
     // groups and offsets
     pub group_min_session_timeout_ms: i32,
@@ -124,41 +157,54 @@ pub struct Config {
     // quorum
     pub broker_heartbeat_interval_ms: u64,
     pub broker_session_timeout_ms: u64,
+    /// None derives it from the session timeout.
+    pub broker_unresponsive_timeout_ms: Option<u64>,
+    pub broker_metadata_stall_timeout_ms: u64,
+    pub initial_broker_registration_timeout_ms: u64,
+    pub controlled_shutdown_enable: bool,
     pub controller_listener_names: Vec<String>,
     /// Who votes when the quorum is made.
     pub controller_quorum_voters: Vec<Voter>,
     pub controller_quorum_bootstrap_servers: Vec<String>,
     pub controller_quorum_election_timeout_ms: u64,
+    pub metadata_log_max_record_bytes_between_snapshots: u64,
+    /// 0 disables snapshots by time.
+    pub metadata_log_max_snapshot_interval_ms: u64,
 
     /// Limits on the state that clients can create.
     pub memory: MemoryLimits,
 
     /// Tiered storage.
     pub remote: RemoteSettings,
+    pub diskless_upload_interval_ms: u64,
+    pub diskless_fallback_ms: u64,
+    pub mirror_remote_storage_enable: bool,
+
+    pub balancer: BalancerSettings,
+
+    /// Where the Schema Registry's API is served, if it is.
+    pub schema_registry: Option<Endpoint>,
+    pub schema_registry_max_bytes: usize,
 
     /// Logins, here and at other nodes.
     pub sasl: Sasl,
+    /// None without an authorizer, which allows all requests.
+    pub authorization: Option<Authorization>,
 
     /// What a topic without settings of its own gets.
     pub topic_defaults: TopicConfig,
 }
 
 impl Config {
-    /// The value of any broker setting as text; none where it is unknown or null.
-    pub fn get(&self, name: &str) -> Option<&str> {
-        self.values.effective(name)
-    }
-
-    /// The value of a setting, unless it has its default.
-    pub fn given(&self, name: &str) -> Option<&str> {
-        self.values.given(name)
-    }
-
     /// Reads the fields; values were checked before.
     pub(crate) fn from_values(values: Values, listeners: Vec<Listener>, controller_listeners: Vec<Listener>) -> Self {
         let v = &values;
         let ms = |name: &str| u64::try_from(v.long(name)).unwrap_or(0);
         let if_positive = |name: &str| usize::try_from(v.long(name)).ok().filter(|number| *number > 0);
+        let optional = |name: &str| v.optional_long(name).map(i64::unsigned_abs);
+        let windows = |prefix: &str| (v.size(&format!("{prefix}.num")), v.size(&format!("{prefix}.size.seconds")));
+        // Loading the configuration has reported any error.
+        let schema_registry = Endpoint::read(v, &listeners, &controller_listeners).unwrap_or_default();
         let factor = |name: &str| i16::try_from(v.long(name)).unwrap_or(i16::MAX);
         Self {
             node_id: v.int("node.id"),
@@ -176,19 +222,34 @@ impl Config {
             max_connections: v.size("max.connections"),
             max_connections_per_ip: v.size("max.connections.per.ip"),
             max_connections_per_ip_overrides: per_ip_overrides(v),
+            max_connection_creation_rate: creation_rate(v.effective(CREATION_RATE)),
             connections_max_idle_ms: u64::try_from(v.long("connections.max.idle.ms")).ok(),
             request_timeout_ms: ms("request.timeout.ms"),
+            metrics_listener: v.effective(table::METRICS_LISTENER).and_then(http_address),
             message_max_bytes: v.size("message.max.bytes"),
             fetch_max_bytes: v.size("fetch.max.bytes"),
             max_incremental_fetch_session_cache_slots: v.size("max.incremental.fetch.session.cache.slots"),
             max_request_partition_size_limit: v.size("max.request.partition.size.limit"),
             telemetry_max_bytes: v.size("telemetry.max.bytes"),
+            quota_windows: windows("quota.window"),
+            mutation_quota_windows: windows("controller.quota.window"),
             num_partitions: v.int("num.partitions"),
+            is_num_partitions_set: v.given("num.partitions").is_some(),
             default_replication_factor: factor("default.replication.factor"),
+            is_default_replication_factor_set: v.given("default.replication.factor").is_some(),
             auto_create_topics_enable: v.flag("auto.create.topics.enable"),
             delete_topic_enable: v.flag("delete.topic.enable"),
+            delete_topic_undo_enable: v.given("delete.topic.undo.enable").map(|value| value == "true"),
+            static_min_insync_replicas: v
+                .fixed
+                .get("min.insync.replicas")
+                .and_then(|given| given.value.trim().parse().ok()),
             num_recovery_threads_per_data_dir: v.size("num.recovery.threads.per.data.dir"),
             log_journal_max_bytes: v.size("log.journal.max.bytes"),
+            log_journal_buffer_bytes: v.size("log.journal.buffer.bytes"),
+            log_dir_io_timeout_ms: v.unsigned("log.dir.io.timeout.ms"),
+            log_deletion_hold_until_ms: v.long(DELETION_HOLD),
+            discard_limits: discard_limits(v),
             log_retention_check_interval_ms: ms("log.retention.check.interval.ms"),
             replica_alter_log_dirs_io_max_bytes_per_second: v.size("replica.alter.log.dirs.io.max.bytes.per.second"),
             cordoned_log_dirs: v.list("cordoned.log.dirs"),
@@ -199,6 +260,7 @@ impl Config {
             log_cleaner_dedupe_buffer_size: v.size("log.cleaner.dedupe.buffer.size"),
             log_cleaner_io_buffer_size: v.size("log.cleaner.io.buffer.size"),
             log_cleaner_io_buffer_load_factor: v.fraction("log.cleaner.io.buffer.load.factor"),
+            log_cleaner_replica_wait_ms: v.unsigned("log.cleaner.replica.wait.ms"),
             log_cleaner_io_max_bytes_per_second: v.fraction("log.cleaner.io.max.bytes.per.second"),
             replica_fetch_max_bytes: size_rule::fetch_max_bytes(v),
             replica_fetch_response_max_bytes: v.size("replica.fetch.response.max.bytes"),
@@ -207,9 +269,18 @@ impl Config {
             replica_fetch_backoff_ms: ms("replica.fetch.backoff.ms"),
             replica_lag_time_max_ms: ms("replica.lag.time.max.ms"),
             replica_stall_time_max_ms: ms("replica.stall.time.max.ms"),
+            replica_slow_removal_enable: v.flag("replica.slow.removal.enable"),
+            replica_socket_timeout_ms: v.unsigned("replica.socket.timeout.ms"),
+            selects_replica_by_rack: v.given("replica.selector.class").is_some_and(is_rack_aware),
+            replica_recovery_max_bytes_per_second: v.unsigned("replica.recovery.max.bytes.per.second"),
+            replica_recovery_override_bytes_per_second: optional("replica.recovery.override.bytes.per.second"),
+            leader_replication_throttled_rate: v.unsigned("leader.replication.throttled.rate"),
+            follower_replication_throttled_rate: v.unsigned("follower.replication.throttled.rate"),
             num_replica_fetchers: v.size("num.replica.fetchers"),
             auto_leader_rebalance_enable: v.flag("auto.leader.rebalance.enable"),
             leader_imbalance_check_interval_seconds: ms("leader.imbalance.check.interval.seconds"),
+            unclean_leader_election_wait_ms: v.unsigned("unclean.leader.election.wait.ms"),
+            recovery_leader_election_wait_ms: v.unsigned("recovery.leader.election.wait.ms"),
             group_min_session_timeout_ms: v.int("group.min.session.timeout.ms"),
             group_max_session_timeout_ms: v.int("group.max.session.timeout.ms"),
             group_initial_rebalance_delay_ms: v.int("group.initial.rebalance.delay.ms"),
@@ -230,13 +301,27 @@ impl Config {
             producer_id_expiration_check_interval_ms: ms("producer.id.expiration.check.interval.ms"),
             broker_heartbeat_interval_ms: ms("broker.heartbeat.interval.ms"),
             broker_session_timeout_ms: ms("broker.session.timeout.ms"),
+            broker_unresponsive_timeout_ms: optional("broker.unresponsive.timeout.ms"),
+            broker_metadata_stall_timeout_ms: v.unsigned("broker.metadata.stall.timeout.ms"),
+            initial_broker_registration_timeout_ms: v.unsigned("initial.broker.registration.timeout.ms"),
+            controlled_shutdown_enable: v.flag("controlled.shutdown.enable"),
             controller_listener_names: v.list("controller.listener.names"),
             controller_quorum_voters: quorum::voters(v),
             controller_quorum_bootstrap_servers: v.list("controller.quorum.bootstrap.servers"),
             controller_quorum_election_timeout_ms: ms("controller.quorum.election.timeout.ms"),
+            metadata_log_max_record_bytes_between_snapshots: v
+                .unsigned("metadata.log.max.record.bytes.between.snapshots"),
+            metadata_log_max_snapshot_interval_ms: v.unsigned("metadata.log.max.snapshot.interval.ms"),
             memory: MemoryLimits::from_values(v),
             remote: RemoteSettings::from_values(v),
+            diskless_upload_interval_ms: v.unsigned("diskless.upload.interval.ms"),
+            diskless_fallback_ms: v.unsigned("diskless.fallback.ms"),
+            mirror_remote_storage_enable: v.flag("mirror.remote.storage.enable"),
+            balancer: BalancerSettings::from_values(v),
+            schema_registry,
+            schema_registry_max_bytes: v.size(table::schemas::MAX_BYTES),
             sasl: Sasl::from_values(v),
+            authorization: Authorization::from_values(v),
             topic_defaults: TopicConfig::from_values(v),
             values,
         }
@@ -272,41 +357,24 @@ impl Config {
         self.values.given(&name).and_then(|limit| limit.parse().ok()).unwrap_or(usize::MAX)
     }
 
-    /// `max.connection.creation.rate`, a second; none where there is no limit.
-    pub fn max_connection_creation_rate(&self) -> Option<f64> {
-        creation_rate(self.values.effective(CREATION_RATE))
-    }
-
-    /// The same of one listener alone: `listener.name.NAME.max.connection.creation.rate`.
+    /// `listener.name.NAME.max.connection.creation.rate`, per second; none for no limit.
     pub fn max_connection_creation_rate_of(&self, listener: &str) -> Option<f64> {
         let name = format!("listener.name.{}.{CREATION_RATE}", listener.to_ascii_lowercase());
         creation_rate(self.values.given(&name))
     }
+}
 
-    /// `quota.window.num` and `quota.window.size.seconds`.
-    pub fn quota_windows(&self) -> (usize, usize) {
-        (self.values.size("quota.window.num"), self.values.size("quota.window.size.seconds"))
+fn discard_limits(values: &Values) -> Limits {
+    const PERCENT: &str = "log.discarded.max.disk.percent";
+    Limits {
+        retention_ms: values.long("log.discarded.retention.ms"),
+        disk_percent: u8::try_from(values.int(PERCENT)).unwrap_or(100),
+        includes_deleted_topics: values.given(PERCENT).is_some(),
     }
+}
 
-    /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
-    pub fn mutation_quota_windows(&self) -> (usize, usize) {
-        (self.values.size("controller.quota.window.num"), self.values.size("controller.quota.window.size.seconds"))
-    }
-
-    /// `log.discarded.retention.ms` and `log.discarded.max.disk.percent`.
-    pub fn discard_limits(&self) -> Limits {
-        const PERCENT: &str = "log.discarded.max.disk.percent";
-        Limits {
-            retention_ms: self.values.long("log.discarded.retention.ms"),
-            disk_percent: u8::try_from(self.values.int(PERCENT)).unwrap_or(100),
-            includes_deleted_topics: self.values.given(PERCENT).is_some(),
-        }
-    }
-
-    /// Where metrics are served, host and port; none means nowhere.
-    pub fn metrics_listener(&self) -> Option<(String, u16)> {
-        self.values.effective(table::METRICS_LISTENER).and_then(http_address)
-    }
+fn is_rack_aware(class: &str) -> bool {
+    class.rsplit('.').next() == Some("RackAwareReplicaSelector")
 }
 
 /// The largest value means no limit.

@@ -13,6 +13,7 @@ use super::error::ConfigError;
 use super::table;
 use crate::metadata::names;
 
+pub(crate) use kinds::ExplicitIntervals;
 pub use kinds::{
     Bounded, ConsumerGroupConfig, ConsumerGroupSettings, MigrationPolicy, SHARE_OFFSET_RESET, SHARE_REPLAY_RESTORED,
     ShareCoordinatorSettings, ShareGroupConfig, ShareGroupSettings, ShareOffsetReset, StreamsGroupConfig,

@@ -5,7 +5,8 @@
 
 use super::alter::Settings;
 use super::table::DELETION_PROTECTION as ENABLE;
-use super::{Config, ConfigError, Given, Origin, TopicConfig, Values, internal_topics, schemas, table, topic};
+use super::values::{Given, Origin, Values};
+use super::{Config, ConfigError, TopicConfig, internal_topics, schemas, table, topic};
 use crate::metadata::image::{Image, TopicImage};
 
 /// Whether a topic may keep fewer records with the second configs than with the first.

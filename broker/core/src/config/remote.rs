@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use super::broker::Config;
 use super::error::ConfigError;
 use super::invalid_value::invalid;
 use super::values::Values;
@@ -98,17 +97,10 @@ impl RemoteSettings {
             list_offsets_timeout_ms: unsigned("remote.list.offsets.request.timeout.ms"),
         }
     }
-}
-
-impl Config {
-    /// `log.deletion.hold.until.ms`.
-    pub fn deletion_hold_until_ms(&self) -> i64 {
-        self.values.long(DELETION_HOLD)
-    }
 
     /// `remote.log.storage.secret.access.key`
-    pub fn remote_secret_access_key(&self) -> Option<&str> {
-        self.remote.secret_access_key.as_ref().map(|secret| secret.0.as_str())
+    pub fn secret_access_key(&self) -> Option<&str> {
+        self.secret_access_key.as_ref().map(|secret| secret.0.as_str())
     }
 }
 

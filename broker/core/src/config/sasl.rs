@@ -7,11 +7,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use jackdaw_security::client::{Login, credentials, file_of};
+use jackdaw_security::sasl::allowed_urls::ALLOWED_URLS;
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::client_credentials::TokenEndpoint;
 use jackdaw_security::sasl::jaas::file::JaasFile;
 use jackdaw_security::sasl::jaas::{self, Entry};
-use jackdaw_security::sasl::kerberos::GSSAPI;
+use jackdaw_security::sasl::kerberos::{ALLOWED_KEYTABS, GSSAPI};
 pub use jackdaw_security::sasl::oauth::redacted_url;
 use jackdaw_security::sasl::scram::users::{self, ScramUser};
 use jackdaw_security::sasl::unsigned_token::UnsignedToken;
@@ -60,6 +61,16 @@ pub struct Sasl {
     pub max_receive_size: usize,
     /// How long a refused client waits for its answer.
     pub failure_delay_ms: u64,
+    /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`
+    pub jwks_refresh_ms: u64,
+    /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.ms`
+    pub jwks_retry_backoff_ms: u64,
+    /// `sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms`
+    pub jwks_retry_backoff_max_ms: u64,
+    /// `sasl.kerberos.mirror.allowed.keytabs`, a comma-separated list.
+    pub mirror_allowed_keytabs: String,
+    /// `org.apache.kafka.sasl.oauthbearer.allowed.urls`, a comma-separated list. The URLs may contain secrets.
+    pub mirror_allowed_urls: Secret,
 }
 
 impl Sasl {
@@ -69,6 +80,11 @@ impl Sasl {
             delegation_tokens: DelegationTokens::from_values(values),
             max_receive_size: values.given(MAX_RECEIVE_SIZE).map_or(LOGIN_BYTES, |_| values.size(MAX_RECEIVE_SIZE)),
             failure_delay_ms: values.long("connection.failed.authentication.delay.ms").unsigned_abs(),
+            jwks_refresh_ms: values.unsigned("sasl.oauthbearer.jwks.endpoint.refresh.ms"),
+            jwks_retry_backoff_ms: values.unsigned("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"),
+            jwks_retry_backoff_max_ms: values.unsigned("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"),
+            mirror_allowed_keytabs: values.text(ALLOWED_KEYTABS).unwrap_or_default(),
+            mirror_allowed_urls: values.text(ALLOWED_URLS).unwrap_or_default().into(),
             ..Self::default()
         }
     }

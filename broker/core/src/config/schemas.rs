@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::definition;
 use super::error::ConfigError;
 use super::listener::{Listener, http_address};
-use super::table::schemas::{LISTENER, MANAGED, MAX_BYTES, SECURITY_LISTENER};
+use super::table::schemas::{LISTENER, MANAGED, SECURITY_LISTENER};
 use super::values::Values;
 
 /// The topic that stores the registry.
@@ -50,13 +50,8 @@ pub fn check_topic(topic: &str, before: &Overrides, after: &Overrides) -> Result
     }
 }
 
-/// `schema.registry.max.bytes`
-pub fn max_bytes(values: &Values) -> usize {
-    values.size(MAX_BYTES)
-}
-
 /// Where and how the HTTP API is served.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     pub host: String,
     pub port: u16,
@@ -67,7 +62,11 @@ pub struct Endpoint {
 
 impl Endpoint {
     /// `None` if the registry is off. Only a dedicated controller uses one of its controller listeners.
-    pub fn read(values: &Values, clients: &[Listener], controllers: &[Listener]) -> Result<Option<Self>, ConfigError> {
+    pub(super) fn read(
+        values: &Values,
+        clients: &[Listener],
+        controllers: &[Listener],
+    ) -> Result<Option<Self>, ConfigError> {
         let Some(given) = values.given(LISTENER).filter(|it| !it.is_empty()) else { return Ok(None) };
         let (scheme, address) = given.split_once("://").unwrap_or(("", given));
         let invalid = |allowed: &str| ConfigError::invalid(LISTENER, given, allowed);

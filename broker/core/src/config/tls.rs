@@ -20,6 +20,13 @@ impl Config {
         self.listeners.iter().chain(&self.controller_listeners).filter(|listener| listener.protocol.has_tls())
     }
 
+    /// Whether the dynamic TLS settings of a listener are the same in `other`.
+    pub fn has_same_dynamic_tls(&self, other: &Config, listener: &str) -> bool {
+        let prefix = format!("listener.name.{}.ssl.", listener.to_ascii_lowercase());
+        let (own, other) = (&self.values.dynamic, &other.values.dynamic);
+        own.keys().chain(other.keys()).all(|name| !name.starts_with(&prefix) || own.get(name) == other.get(name))
+    }
+
     /// The listener whose name and settings count where controllers are called.
     pub fn controller_listener_name(&self) -> String {
         self.controller_listener_names.first().map(|name| name.to_ascii_uppercase()).unwrap_or_default()

@@ -13,6 +13,10 @@ pub struct TransactionSettings {
     pub expire_every_ms: u64,
     /// `transaction.partition.verification.enable`
     pub verification: bool,
+    /// `add.partitions.to.txn.retry.backoff.ms`
+    pub add_partitions_backoff_ms: u64,
+    /// `add.partitions.to.txn.retry.backoff.max.ms`
+    pub add_partitions_backoff_max_ms: u64,
     /// `transaction.state.log.num.partitions`
     pub partitions: i32,
     /// `transaction.state.log.replication.factor`; see the one of `__consumer_offsets`.
@@ -31,6 +35,8 @@ impl TransactionSettings {
             expire_every_ms: u64::try_from(v.long("transaction.remove.expired.transaction.cleanup.interval.ms"))
                 .unwrap_or(u64::MAX),
             verification: v.flag("transaction.partition.verification.enable"),
+            add_partitions_backoff_ms: v.unsigned("add.partitions.to.txn.retry.backoff.ms"),
+            add_partitions_backoff_max_ms: v.unsigned("add.partitions.to.txn.retry.backoff.max.ms"),
             partitions: v.int("transaction.state.log.num.partitions"),
             replication_factor: i16::try_from(v.long("transaction.state.log.replication.factor")).unwrap_or(i16::MAX),
             min_isr: v.int("transaction.state.log.min.isr"),

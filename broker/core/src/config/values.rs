@@ -15,7 +15,7 @@ const LOG_OVERHEAD: i64 = 12;
 
 /// Where a static value was given.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub(super) enum Origin {
     /// A line of a properties file, counted from 1 where it could be found.
     File { path: Arc<PathBuf>, line: Option<usize> },
     /// An environment variable.
@@ -43,9 +43,9 @@ impl fmt::Display for Origin {
 
 /// A value given at start. It may be a secret, and is not printed.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Given {
-    pub value: String,
-    pub origin: Origin,
+pub(super) struct Given {
+    pub(super) value: String,
+    pub(super) origin: Origin,
 }
 
 impl fmt::Debug for Given {
@@ -55,14 +55,16 @@ impl fmt::Debug for Given {
 }
 
 /// All values given to a broker, unresolved: the weakest layer is the default of each setting's definition.
+///
+/// Only `config` can read them by name. All other code reads the typed fields of [`Config`](super::Config).
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Values {
     /// Given at start: file, environment, command line.
-    pub fixed: BTreeMap<String, Given>,
+    pub(super) fixed: BTreeMap<String, Given>,
     /// Given at run time for all brokers.
-    pub dynamic_default: BTreeMap<String, String>,
+    pub(super) dynamic_default: BTreeMap<String, String>,
     /// Given at run time for this broker.
-    pub dynamic: BTreeMap<String, String>,
+    pub(super) dynamic: BTreeMap<String, String>,
 }
 
 impl fmt::Debug for Values {
@@ -75,7 +77,7 @@ impl fmt::Debug for Values {
 impl Values {
     /// The value given for `name` in the strongest layer that has one, in the form that is compared: see [`Def::stored`].
     /// An empty number or boolean is none.
-    pub fn given(&self, name: &str) -> Option<&str> {
+    pub(super) fn given(&self, name: &str) -> Option<&str> {
         let fixed = || self.fixed.get(name).map(|given| &given.value);
         let layers = self.dynamic.get(name).into_iter().chain(self.dynamic_default.get(name)).chain(fixed());
         match table::broker().get(table::base_name(name)) {
@@ -85,12 +87,12 @@ impl Values {
     }
 
     /// The value of `name`: as given, else its default.
-    pub fn effective(&self, name: &str) -> Option<&str> {
+    pub(super) fn effective(&self, name: &str) -> Option<&str> {
         self.given(name).or_else(|| self.fallback(name))
     }
 
     /// The value of `name` where none is given.
-    pub fn fallback(&self, name: &str) -> Option<&str> {
+    pub(super) fn fallback(&self, name: &str) -> Option<&str> {
         if name == MESSAGE_MAX_BYTES
             && let Some(lowered) = self.lowered_message_max_bytes()
         {
@@ -130,6 +132,11 @@ impl Values {
 
     pub(super) fn optional_long(&self, name: &str) -> Option<i64> {
         self.effective(name).and_then(|value| value.parse().ok())
+    }
+
+    /// A time or a size that cannot be negative. A negative value, which some of Kafka's settings admit, reads as the default.
+    pub(super) fn unsigned(&self, name: &str) -> u64 {
+        u64::try_from(self.long(name)).unwrap_or_else(|_| default_long(name).unwrap_or_default().unsigned_abs())
     }
 
     pub(super) fn int(&self, name: &str) -> i32 {

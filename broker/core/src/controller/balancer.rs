@@ -26,6 +26,7 @@ use jackdaw_balancer::status::{LISTED_MOVES, MoveStatus, Status};
 
 use super::disks::Offline;
 use super::log_election::PartitionId;
+use crate::config::balancer::Mode;
 use crate::metadata::balancer::{StartedMove, state};
 use crate::metadata::image::Image;
 use brokers::Brokers;
@@ -33,7 +34,7 @@ pub use decision::{Change, Decision};
 use loads::Loads;
 use model::Model;
 use offline_logs::OfflineLogs;
-pub use settings::{Mode, Settings};
+pub use settings::Settings;
 
 /// A partition whose move a user has cancelled or replaced stays where it is for this long, unless it loses a replica.
 const OVERRULED_PAUSE: Duration = Duration::from_secs(3600);

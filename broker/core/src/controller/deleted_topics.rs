@@ -44,13 +44,13 @@ fn of_brokers<'a>(image: &'a Image, name: &'a str) -> impl Iterator<Item = &'a s
 /// How long a deleted topic is kept.
 pub fn retention_ms(image: &Image, config: &Config) -> i64 {
     let longest = of_brokers(image, "log.discarded.retention.ms").filter_map(|it| it.trim().parse().ok()).max();
-    longest.unwrap_or_else(|| config.discard_limits().retention_ms)
+    longest.unwrap_or_else(|| config.discard_limits.retention_ms)
 }
 
 /// `delete.topic.undo.enable`, if any node sets it.
 fn configured(image: &Image, config: &Config) -> Option<bool> {
-    const ENABLE: &str = "delete.topic.undo.enable";
-    of_brokers(image, ENABLE).chain(config.get(ENABLE)).map(|it| it.trim().eq_ignore_ascii_case("true")).max()
+    let of_brokers = of_brokers(image, "delete.topic.undo.enable").map(|it| it.trim().eq_ignore_ascii_case("true"));
+    of_brokers.chain(config.delete_topic_undo_enable).max()
 }
 
 /// Whether a topic that is deleted now is kept.

@@ -56,11 +56,9 @@ pub struct Settings {
 impl Settings {
     /// The settings of this node.
     pub fn of(config: &Config) -> Settings {
-        let wait = |name| config.get(name).and_then(|ms| ms.trim().parse().ok());
-        let wait = |name| wait(name).map_or(Duration::MAX, Duration::from_millis);
         Settings {
-            unclean_wait: wait("unclean.leader.election.wait.ms"),
-            recovery_wait: wait("recovery.leader.election.wait.ms"),
+            unclean_wait: Duration::from_millis(config.unclean_leader_election_wait_ms),
+            recovery_wait: Duration::from_millis(config.recovery_leader_election_wait_ms),
             defaults: super::election_defaults(config),
         }
     }

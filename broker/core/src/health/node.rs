@@ -8,9 +8,6 @@ use super::metadata::{MetadataProgress, MetadataState, MetadataWatch};
 use super::{SILENCE, backoff};
 use crate::config::Config;
 
-/// The default of `log.dir.io.timeout.ms` and `broker.metadata.stall.timeout.ms`.
-const DEFAULT_TIMEOUT_MS: u64 = 30_000;
-
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Settings {
     /// `replica.stall.time.max.ms`; `None` without `replica.slow.removal.enable`.
@@ -22,15 +19,12 @@ pub struct Settings {
 
 impl Settings {
     pub fn of(config: &Config) -> Settings {
-        let timeout =
-            |name| Duration::from_millis(config.get(name).and_then(|ms| ms.parse().ok()).unwrap_or(DEFAULT_TIMEOUT_MS));
-        let is_off =
-            config.get("replica.slow.removal.enable").is_some_and(|it| it.trim().eq_ignore_ascii_case("false"));
+        let stall_max = Duration::from_millis(config.replica_stall_time_max_ms);
         Settings {
-            stall_max: (!is_off).then(|| Duration::from_millis(config.replica_stall_time_max_ms)),
+            stall_max: config.replica_slow_removal_enable.then_some(stall_max),
             lag_max: Duration::from_millis(config.replica_lag_time_max_ms),
-            hang_timeout: timeout("log.dir.io.timeout.ms"),
-            metadata_timeout: timeout("broker.metadata.stall.timeout.ms"),
+            hang_timeout: Duration::from_millis(config.log_dir_io_timeout_ms),
+            metadata_timeout: Duration::from_millis(config.broker_metadata_stall_timeout_ms),
         }
     }
 }

@@ -19,19 +19,18 @@ pub(super) fn of(
     is_wanted: impl Fn(&Topic) -> bool,
     limit: &mut ResponseLimit,
 ) -> Option<StoreReport> {
-    let interval_ms = broker.config().get("diskless.upload.interval.ms")?.trim().parse().ok()?;
-    let flag = |name| i8::from(broker.config().get(name).is_some_and(|it| it.trim().eq_ignore_ascii_case("true")));
+    let config = broker.config();
     let mut report = StoreReport::default()
-        .with_backup_default(flag("log.remote.backup.enable"))
+        .with_backup_default(i8::from(config.topic_defaults.backup))
         .with_uptime_ms(broker.clients.now_ms().cast_signed())
-        .with_upload_interval_ms(interval_ms);
+        .with_upload_interval_ms(config.diskless_upload_interval_ms.try_into().ok()?);
     if let Some(tiering) = broker.tiering.as_ref() {
         let stats = &tiering.diskless.stats;
         report.uploaded_objects = stats.uploaded_objects.load(Ordering::Relaxed).cast_signed();
         report.fallback_bytes = stats.fallback_bytes.load(Ordering::Relaxed).cast_signed();
         report.diskless_error = stats.error(broker.clock.monotonic()).as_deref().map(wire);
         report.is_suspended = broker.topics.view().uploads.is_suspended();
-        report.diskless_default = flag("log.diskless.enable");
+        report.diskless_default = i8::from(config.topic_defaults.is_diskless());
         report.sweep_error = stats.sweep_error.lock().as_deref().map(wire);
     }
     if broker.bucket_reader.is_some() || broker.clients.rack.is_some() {

@@ -73,14 +73,14 @@ fn a_wrong_node_id_is_not_written_into_a_fresh_directory() {
 fn so_many_logs_of_a_directory_are_opened_at_once_as_is_set() {
     for (set, threads) in [("1", 1), ("7", 7)] {
         let config = config(&[("num.recovery.threads.per.data.dir", set)]);
-        assert_eq!(options(None, &config).recovery_threads, threads);
+        assert_eq!(options(&config).recovery_threads, threads);
     }
-    assert_eq!(options(None, &config(&[])).recovery_threads, 16);
+    assert_eq!(options(&config(&[])).recovery_threads, 16);
 }
 
 #[test]
 fn the_log_directories_share_half_of_the_open_file_limit() {
-    let budget = |log_dirs| options(None, &config(&[("log.dirs", log_dirs)])).descriptor_budget;
+    let budget = |log_dirs| options(&config(&[("log.dirs", log_dirs)])).descriptor_budget;
     assert_eq!((budget("/a"), budget("/a,/b")), (open_files_max() / 2, open_files_max() / 4));
 }
 
@@ -88,7 +88,7 @@ fn the_log_directories_share_half_of_the_open_file_limit() {
 fn the_files_of_a_journal_are_no_larger_than_is_set() {
     for (set, size) in [("0", 0), ("100000", 98_304)] {
         let (temp, config) = (tempfile::tempdir().unwrap(), config(&[("log.journal.max.bytes", set)]));
-        let dir = open_one(temp.path(), None, &config, &Arc::new(Clock::new())).unwrap();
+        let dir = open_one(temp.path(), options(&config), &config, &Arc::new(Clock::new())).unwrap();
         dir.tend_journal().unwrap();
         let len = |name| temp.path().join(name).metadata().map_or(0, |file| file.len());
         assert_eq!(len("journal-a") + len("journal-b"), size);

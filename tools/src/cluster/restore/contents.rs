@@ -204,7 +204,7 @@ impl Contents {
     fn pin_undo(&self, config: &Config) -> Option<Record> {
         const UNDO: &str = "delete.topic.undo.enable";
         let image = &self.checkpoint.image;
-        let is_static = config.get(UNDO).is_some() || self.settings.iter().any(|it| it.name == UNDO);
+        let is_static = config.delete_topic_undo_enable.is_some() || self.settings.iter().any(|it| it.name == UNDO);
         (!is_static && keeps_deleted_topics(image, config)).then(|| {
             let mut configs = Configs::clone(&image.cluster_configs);
             configs.entry(UNDO.to_owned()).or_insert_with(|| true.to_string());

@@ -32,6 +32,7 @@ const DELIBERATE: &[(&str, &str)] = &[
     ("controller.listener.names", "has a default, so that a broker starts without a file"),
     ("log.dir", "its default is not in /tmp, which does not keep things"),
     ("node.id", "has a default, so that a broker starts without a file"),
+    ("num.recovery.threads.per.data.dir", "is higher, because recovery waits for a read of each log"),
     ("process.roles", "has a default, so that a broker starts without a file"),
     ("replica.fetch.max.bytes", "follows message.max.bytes where it is not set (size rule)"),
     ("socket.listen.backlog.size", "is longer, so that many clients may come at once"),

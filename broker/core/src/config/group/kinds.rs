@@ -23,19 +23,34 @@ pub struct Bounded {
     pub default: i32,
     pub min: i32,
     pub max: i32,
+    /// Whether the broker's default was set explicitly.
+    is_set: bool,
 }
 
 impl Bounded {
     /// Reads `group.KIND.NAME`, `group.KIND.min.NAME` and `group.KIND.max.NAME`.
     fn read(values: &Values, kind: &str, name: &str) -> Bounded {
         let read = |bound: &str| values.int(&format!("group.{kind}.{bound}{name}"));
-        Bounded { default: read(""), min: read("min."), max: read("max.") }
+        let is_set = values.given(&format!("group.{kind}.{name}")).is_some();
+        Bounded { default: read(""), min: read("min."), max: read("max."), is_set }
     }
 
     /// The group's value, or the default. As in Kafka, a stored value is clamped, because the bounds can change after it is set.
     fn of(self, overrides: Option<&BTreeMap<String, String>>, name: &str) -> i32 {
         number(overrides, name).map_or(self.default, |value| value.max(self.min).min(self.max))
     }
+
+    /// Whether the broker or the group has set the value explicitly.
+    fn is_set(self, overrides: Option<&BTreeMap<String, String>>, name: &str) -> bool {
+        self.is_set || text(overrides, name).is_some()
+    }
+}
+
+/// Which intervals of a group were set explicitly, by the broker or by the group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ExplicitIntervals {
+    pub(crate) heartbeat: bool,
+    pub(crate) assignment: bool,
 }
 
 fn text<'a>(overrides: Option<&'a BTreeMap<String, String>>, name: &str) -> Option<&'a str> {
@@ -124,6 +139,13 @@ impl ConsumerGroupSettings {
             session_timeout_ms: self.session_timeout_ms.of(overrides, "consumer.session.timeout.ms"),
             heartbeat_interval_ms: self.heartbeat_interval_ms.of(overrides, "consumer.heartbeat.interval.ms"),
             assignment_interval_ms: self.assignment_interval_ms.of(overrides, "consumer.assignment.interval.ms"),
+        }
+    }
+
+    pub(crate) fn explicit_intervals(&self, overrides: Option<&BTreeMap<String, String>>) -> ExplicitIntervals {
+        ExplicitIntervals {
+            heartbeat: self.heartbeat_interval_ms.is_set(overrides, "consumer.heartbeat.interval.ms"),
+            assignment: self.assignment_interval_ms.is_set(overrides, "consumer.assignment.interval.ms"),
         }
     }
 }
@@ -225,6 +247,13 @@ impl ShareGroupSettings {
             dead_letter_copy_record: flag(overrides, "errors.deadletterqueue.copy.record.enable").unwrap_or(false),
         }
     }
+
+    pub(crate) fn explicit_intervals(&self, overrides: Option<&BTreeMap<String, String>>) -> ExplicitIntervals {
+        ExplicitIntervals {
+            heartbeat: self.heartbeat_interval_ms.is_set(overrides, "share.heartbeat.interval.ms"),
+            assignment: self.assignment_interval_ms.is_set(overrides, "share.assignment.interval.ms"),
+        }
+    }
 }
 
 /// The broker's settings `share.coordinator.*`.
@@ -279,6 +308,18 @@ pub struct StreamsGroupSettings {
     pub num_standby_replicas: Bounded,
     pub initial_rebalance_delay_ms: i32,
     pub max_size: usize,
+    task_offset_interval_ms: i32,
+    min_task_offset_interval_ms: i32,
+    acceptable_recovery_lag: i64,
+    /// A comma-separated list.
+    rack_aware_assignment_tags: String,
+}
+
+/// The effective settings of one Streams group that concern its members.
+pub(crate) struct StreamsMemberConfig {
+    pub(crate) task_offset_interval_ms: i32,
+    pub(crate) acceptable_recovery_lag: i64,
+    pub(crate) rack_aware_assignment_tags: Vec<String>,
 }
 
 /// The effective settings of one Streams group.
@@ -302,9 +343,14 @@ impl StreamsGroupSettings {
                 default: v.int("group.streams.num.standby.replicas"),
                 min: 0,
                 max: v.int("group.streams.max.standby.replicas"),
+                is_set: v.given("group.streams.num.standby.replicas").is_some(),
             },
             initial_rebalance_delay_ms: v.int("group.streams.initial.rebalance.delay.ms"),
             max_size: v.size("group.streams.max.size"),
+            task_offset_interval_ms: v.int("group.streams.task.offset.interval.ms"),
+            min_task_offset_interval_ms: v.int("group.streams.min.task.offset.interval.ms"),
+            acceptable_recovery_lag: v.long("group.streams.acceptable.recovery.lag"),
+            rack_aware_assignment_tags: v.text("group.streams.rack.aware.assignment.tags").unwrap_or_default(),
         }
     }
 
@@ -317,6 +363,25 @@ impl StreamsGroupSettings {
             assignment_interval_ms: self.assignment_interval_ms.of(overrides, "streams.assignment.interval.ms"),
             num_standby_replicas: self.num_standby_replicas.of(overrides, "streams.num.standby.replicas"),
             initial_rebalance_delay_ms: initial_delay_ms.unwrap_or(self.initial_rebalance_delay_ms),
+        }
+    }
+
+    pub(crate) fn explicit_intervals(&self, overrides: Option<&BTreeMap<String, String>>) -> ExplicitIntervals {
+        ExplicitIntervals {
+            heartbeat: self.heartbeat_interval_ms.is_set(overrides, "streams.heartbeat.interval.ms"),
+            assignment: self.assignment_interval_ms.is_set(overrides, "streams.assignment.interval.ms"),
+        }
+    }
+
+    /// The settings that the members of a group with these overrides receive or must match.
+    pub(crate) fn of_members(&self, overrides: Option<&BTreeMap<String, String>>) -> StreamsMemberConfig {
+        let interval_ms = number(overrides, "streams.task.offset.interval.ms").unwrap_or(self.task_offset_interval_ms);
+        let lag = text(overrides, "streams.acceptable.recovery.lag").and_then(|lag| lag.parse().ok());
+        let tags = text(overrides, "streams.rack.aware.assignment.tags").unwrap_or(&self.rack_aware_assignment_tags);
+        StreamsMemberConfig {
+            task_offset_interval_ms: interval_ms.max(self.min_task_offset_interval_ms),
+            acceptable_recovery_lag: lag.unwrap_or(self.acceptable_recovery_lag),
+            rack_aware_assignment_tags: definition::list(tags).into_iter().map(str::to_owned).collect(),
         }
     }
 }

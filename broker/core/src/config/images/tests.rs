@@ -49,7 +49,7 @@ impl Container {
 
     #[track_caller]
     fn assert_path(&self, config: &Config, key: &str, path: &str) {
-        assert_eq!(config.get(key).map(PathBuf::from), Some(self.path(path)), "{key}");
+        assert_eq!(config.values.effective(key).map(PathBuf::from), Some(self.path(path)), "{key}");
     }
 }
 
@@ -114,10 +114,10 @@ fn apache_tls_variables_name_files_in_the_secrets_directory() {
         let config = container.load(&[APACHE, TLS_LISTENERS, voters]);
         container.assert_path(&config, KEYSTORE, "/etc/kafka/secrets/kafka01.keystore.jks");
         container.assert_path(&config, TRUSTSTORE, "/etc/kafka/secrets/kafka.truststore.jks");
-        assert_eq!(PASSWORDS.map(|(_, key)| config.get(key).unwrap()), ["one", "two", "three"]);
+        assert_eq!(PASSWORDS.map(|(_, key)| config.values.effective(key).unwrap()), ["one", "two", "three"]);
     }
     let own = container.load(&[APACHE, TLS_LISTENERS, "KAFKA_SSL_KEYSTORE_LOCATION=/own"]);
-    assert_eq!(own.get(KEYSTORE), Some("/own"));
+    assert_eq!(own.values.effective(KEYSTORE), Some("/own"));
     let error = Container::with(&SECRETS[1..]).try_load(&[APACHE, TLS_LISTENERS]).unwrap_err().to_string();
     assert!(error.contains("secrets/keystore_creds") && error.contains("KAFKA_SSL_KEYSTORE_CREDENTIALS"), "{error}");
 }
@@ -128,7 +128,7 @@ fn a_mounted_server_properties_is_read_and_variables_override_it() {
         let path = format!("{dir}/server.properties");
         let config =
             Container::with(&[(&path, "process.roles=broker\nnum.partitions=7")]).load(&[APACHE, PLAIN_LISTENERS]);
-        assert_eq!((config.get("num.partitions"), config.process_roles.controller), (Some("7"), true));
+        assert_eq!((config.values.effective("num.partitions"), config.process_roles.controller), (Some("7"), true));
     }
 }
 
@@ -178,7 +178,7 @@ fn with_volumes(points: &[&str], files: &[(&str, &str)]) -> Container {
 fn a_formatted_directory_does_not_take_the_broker_from_its_configured_one() {
     let placeholder = ("/var/lib/jackdaw/meta.properties", crate::config::PLACEHOLDER_HEADER);
     let container = Container::with(&[placeholder, ("/mnt/shared/config/server.properties", "log.dirs=/nonexistent")]);
-    assert_eq!(container.load(&[]).get("log.dirs"), Some("/nonexistent"));
+    assert_eq!(container.load(&[]).values.effective("log.dirs"), Some("/nonexistent"));
 }
 
 #[test]
@@ -379,7 +379,7 @@ fn bitnami_reads_the_cluster_id_from_a_file_and_takes_its_old_names() {
     let file = format!("KAFKA_CLUSTER_ID_FILE={}", container.path("/id").display());
     let config = container.load(&[BITNAMI, &file, "KAFKA_MAX_MESSAGE_BYTES=5000\nKAFKA_LOGS_DIRS=/nonexistent"]);
     assert_eq!(config.cluster_id.as_deref(), Some("abcdefghijklmnopqrstuv"));
-    assert_eq!((config.message_max_bytes, config.get("log.dirs")), (5000, Some("/nonexistent")));
+    assert_eq!((config.message_max_bytes, config.values.effective("log.dirs")), (5000, Some("/nonexistent")));
 }
 
 #[test]
@@ -390,7 +390,7 @@ fn initial_controllers_are_the_voters_of_the_nodes_that_they_list() {
         KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=kafka-0:9093,[::2]:9093
         KAFKA_INITIAL_CONTROLLERS=0@kafka-0:9093:bcdefghijklmnopqrstuvw,1@[::2]:9093:cdefghijklmnopqrstuvwx";
     let first = container.load(&[BITNAMI, quorum]);
-    assert_eq!(first.get(VOTERS), Some("0@kafka-0:9093,1@[::2]:9093"));
+    assert_eq!(first.values.effective(VOTERS), Some("0@kafka-0:9093,1@[::2]:9093"));
     assert_eq!(first.controller_quorum_bootstrap_servers, ["[::2]:9093"]);
     assert_eq!(first.cluster_id.as_deref(), Some("abcdefghijklmnopqrstuv"));
     assert_eq!(container.load(&[BITNAMI, quorum, "KAFKA_CFG_NODE_ID=2"]).controller_quorum_voters, []);
@@ -405,8 +405,8 @@ fn bitnami_secured_nodes_get_stores_users_and_credentials() {
         let config = container.load(&[BITNAMI, voters, BITNAMI_SECURED, BITNAMI_USERS]);
         container.assert_path(&config, KEYSTORE, CERTS[0].0);
         container.assert_path(&config, TRUSTSTORE, CERTS[1].0);
-        assert_eq!(PASSWORDS.map(|(_, key)| config.get(key).unwrap()), ["of-the-stores"; 3]);
-        assert_eq!(config.get("ssl.client.auth"), Some("required"));
+        assert_eq!(PASSWORDS.map(|(_, key)| config.values.effective(key).unwrap()), ["of-the-stores"; 3]);
+        assert_eq!(config.values.effective("ssl.client.auth"), Some("required"));
         let sasl = config.sasl;
         let users = |listener: &str| sasl.listeners[listener][0].users.keys().cloned().collect::<Vec<_>>();
         assert_eq!(users("SASL_SSL"), ["alice", "bob", "interbroker_user"]);

@@ -107,7 +107,7 @@ fn a_file_of_kafka_without_listeners_means_every_address() {
     assert_eq!(config.listeners[0].to_string(), "PLAINTEXT://:9092");
     assert!(config.listeners[0].is_wildcard());
     assert_eq!(config.listeners[0].advertised_host, None);
-    assert_eq!((config.node_id, config.get("broker.id")), (3, Some("3")));
+    assert_eq!((config.node_id, config.values.effective("broker.id")), (3, Some("3")));
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn an_empty_value_that_was_stored_at_run_time_is_none() {
 #[test]
 fn a_boolean_is_one_in_any_case() {
     let config = loaded(&[("controlled.shutdown.enable", "False"), ("unclean.leader.election.enable", "TRUE")]).config;
-    assert_eq!(config.get("controlled.shutdown.enable"), Some("false"));
+    assert_eq!(config.values.effective("controlled.shutdown.enable"), Some("false"));
     assert!(config.topic_defaults.unclean_leader_election_enable);
 }
 
@@ -322,14 +322,14 @@ fn an_authorizer_has_super_users_and_says_where_it_would_let_nobody_in() {
     const USERS: (&str, &str) = ("super.users", " User:a:b ; User:CN=x,O=y;");
     let judged = loaded(&[CLASS, USERS, ("allow.everyone.if.no.acl.found", "TRUE")]);
     assert_eq!(judged.warnings, Vec::<String>::new());
-    let asked = authorization::asked_for(&judged.config).unwrap();
+    let asked = judged.config.authorization.clone().unwrap();
     assert_eq!(asked.super_users.iter().map(ToString::to_string).collect::<Vec<_>>(), ["User:a:b", "User:CN=x,O=y"]);
     assert!(asked.allows_unruled);
     let locked = loaded(&[CLASS]);
     assert!(locked.warnings.iter().any(|warning| warning.contains("super.users")), "{:?}", locked.warnings);
     let open = loaded(&[USERS]);
     assert!(open.warnings.iter().any(|warning| warning.contains("authorizer.class.name")), "{:?}", open.warnings);
-    assert_eq!(authorization::asked_for(&open.config), None);
+    assert_eq!(open.config.authorization, None);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn load(text: &str) -> Result<Loaded, ConfigErrors> {
 #[test]
 fn references_are_resolved_before_values_are_checked() {
     let loaded = load(&format!("{DECLARED}node.id=${{env:ORDINAL}}\nbroker.rack=zone-${{env:ORDINAL}}\n")).unwrap();
-    assert_eq!((loaded.config.node_id, loaded.config.get("broker.rack")), (7, Some("zone-7")));
+    assert_eq!((loaded.config.node_id, loaded.config.values.effective("broker.rack")), (7, Some("zone-7")));
     assert_eq!(loaded.warnings, Vec::<String>::new());
 }
 
@@ -33,7 +33,7 @@ fn an_unresolved_reference_is_one_error_with_its_line() {
 #[test]
 fn a_reference_to_an_undeclared_provider_is_literal_as_in_kafka() {
     let loaded = load("broker.rack=${env:ORDINAL}\n").unwrap();
-    assert_eq!(loaded.config.get("broker.rack"), Some("${env:ORDINAL}"));
+    assert_eq!(loaded.config.values.effective("broker.rack"), Some("${env:ORDINAL}"));
     assert!(loaded.warnings[0].contains("add env to config.providers"), "{:?}", loaded.warnings);
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::config::topic::validate_all;
-use crate::config::{ConfigSources, TopicConfig};
+use crate::config::{Config, ConfigSources, TopicConfig};
 
 const STORE: (&str, &str) = ("remote.log.storage.url", "file:///bucket");
 

@@ -36,7 +36,7 @@ fn an_unset_message_max_bytes_gives_way_by_twelve_bytes_and_no_more() {
     let lowered = config(&[("replica.fetch.max.bytes", "1048576")]).unwrap();
     assert_eq!(lowered.message_max_bytes, 1_048_576);
     assert_eq!(lowered.topic_defaults.max_message_bytes, 1_048_576);
-    assert_eq!(lowered.get(MESSAGE_MAX_BYTES), Some("1048576"));
+    assert_eq!(lowered.values.effective(MESSAGE_MAX_BYTES), Some("1048576"));
     let enough = config(&[("replica.fetch.max.bytes", "1048588")]).unwrap();
     assert_eq!(enough.message_max_bytes, 1_048_588);
     let error = config(&[("replica.fetch.max.bytes", "1048575")]).unwrap_err();

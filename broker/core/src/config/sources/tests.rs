@@ -134,7 +134,7 @@ fn what_the_image_says_holds_where_nobody_else_says_anything() {
     let with = |variables: &[(&str, &str)]| {
         let env = image.iter().chain(variables).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
         let config = crate::config::Config::load(&ConfigSources { env, ..ConfigSources::default() }).unwrap().config;
-        (config.get(ADVERTISED).unwrap_or_default().to_owned(), config.log_dirs[0].display().to_string())
+        (config.values.effective(ADVERTISED).unwrap_or_default().to_owned(), config.log_dirs[0].display().to_string())
     };
     assert_eq!(with(&[]), ("PLAINTEXT://localhost:9092".to_owned(), "/nonexistent/image".to_owned()));
     let controller = [

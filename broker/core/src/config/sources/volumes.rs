@@ -110,7 +110,7 @@ pub fn unused_volumes(config: &Config, env: &Env) -> Result<Vec<String>, String>
         let around = volumes.iter().filter(|volume| dir.starts_with(local(&volume.point)));
         around.max_by_key(|volume| volume.point.as_os_str().len())
     };
-    let store = config.get("remote.log.storage.url").and_then(|url| url.strip_prefix("file://")).map(PathBuf::from);
+    let store = config.remote.url.as_deref().and_then(|url| url.strip_prefix("file://")).map(PathBuf::from);
     let used: Vec<&Volume> =
         config.log_dirs.iter().chain(&config.metadata_log_dir).chain(&store).filter_map(volume_of).collect();
     let is_data_kept = config.log_dirs.iter().all(|dir| volume_of(dir).is_some_and(|volume| !volume.is_anonymous));

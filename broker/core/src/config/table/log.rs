@@ -437,12 +437,11 @@ pub(super) const DEFS: &[Def] = &[
     row(
         "num.recovery.threads.per.data.dir",
         Int,
-        Some("2"),
+        Some("16"),
         Check::Range(1, MAX_INT),
         High,
         ClusterWide,
-        "The number of logs per log directory that are loaded, and after a crash recovered, concurrently; 16 unless it \
-         is set. It is read at startup from the broker's static configuration: a dynamic value is stored and shown, but \
-         has no effect.",
+        "The number of logs per log directory that are loaded, and after a crash recovered, concurrently. It is read at \
+         startup from the broker's static configuration: a dynamic value is stored and shown, but has no effect.",
     ),
 ];

@@ -76,6 +76,7 @@ fn others(def: &Def) -> Vec<String> {
         ("listeners", ..) => vec!["PLAINTEXT://127.0.0.1:1".to_owned()],
         ("max.connections.per.ip.overrides", ..) => vec!["10.0.0.1:7".to_owned()],
         (METRICS_LISTENER, ..) => vec!["127.0.0.1:1".to_owned()],
+        ("replica.selector.class", ..) => vec!["org.apache.kafka.common.replica.RackAwareReplicaSelector".to_owned()],
         // At least one request of the largest size.
         ("queued.max.request.bytes", ..) => vec!["200000000".to_owned()],
         (_, Type::Boolean, _) => words(&["true", "false"]),
@@ -96,31 +97,20 @@ fn others(def: &Def) -> Vec<String> {
 const UNREAD: &[&str] = &[
     // The text, by which two configurations are told apart.
     "overrides",
+    "values",
 ];
 
 /// What the program is told.
 #[derive(PartialEq)]
 struct Told {
     fields: Config,
-    metrics: Option<(String, u16)>,
-    quota_windows: [(usize, usize); 2],
-    creation_rate: Option<f64>,
-    discard_limits: jackdaw_storage::discard::Limits,
-    deletion_hold_until_ms: i64,
     lacks_authorizer: bool,
-    registry_max_bytes: usize,
 }
 
 impl Told {
     fn new(config: Config) -> Told {
         Told {
-            metrics: config.metrics_listener(),
-            quota_windows: [config.quota_windows(), config.mutation_quota_windows()],
-            creation_rate: config.max_connection_creation_rate(),
-            discard_limits: config.discard_limits(),
-            deletion_hold_until_ms: config.deletion_hold_until_ms(),
             lacks_authorizer: crate::config::authorization::check_required(&config).is_err(),
-            registry_max_bytes: crate::config::schemas::max_bytes(&config.values),
             // The text of all settings says nothing of what is made of it.
             fields: Config { values: Values::default(), ..config },
         }

@@ -12,7 +12,7 @@ const LIMITS: [&str; 2] = ["retention.ms", "retention.bytes"];
 
 /// Applies `mirror.remote.storage.enable` to the new topics of a plan. It leaves out those that are or may be compacted.
 pub fn tier_new_topics(plan: &mut Plan, config: &Config) {
-    if !config.get("mirror.remote.storage.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
+    if !config.mirror_remote_storage_enable {
         return;
     }
     for record in plan.commands.iter_mut().flatten() {

@@ -116,10 +116,7 @@ impl ConsumerGroup {
             && cx.image().brokers.values().any(|broker| broker.registration.rack.is_some());
         Input {
             image: has_racks.then(|| cx.image().clone()),
-            selects_replicas: cx
-                .broker()
-                .get("replica.selector.class")
-                .is_some_and(|class| class.contains("RackAwareReplicaSelector")),
+            selects_replicas: cx.broker().selects_replica_by_rack,
             assignor: self.assignor(&cx.broker().consumer_groups.assignors),
             members: members.collect(),
             topic_ids: self.topics.names().filter_map(|name| Some((name.clone(), self.topics.get(name)?.0))).collect(),

@@ -11,6 +11,7 @@ use super::usage::Demand;
 use crate::budget::Usage;
 use crate::config::Config;
 use crate::config::alter::Settings as Overrides;
+use crate::config::group::ExplicitIntervals;
 use crate::group::charge::{Admission, Charge, Ledger};
 use crate::group::effects::{Job, JobKind};
 use crate::group::records::{GroupType, ModernRecord, Part, Record};
@@ -81,10 +82,6 @@ impl<'a> Context<'a> {
         self.image().group_configs.get::<str>(self.id)
     }
 
-    pub(crate) fn group_setting(&self, name: &str) -> Option<&'a str> {
-        self.overrides()?.get(name).map(|value| value.trim())
-    }
-
     pub(crate) fn settings(&self) -> Settings {
         macro_rules! of {
             ($kind:expr) => {{
@@ -104,29 +101,13 @@ impl<'a> Context<'a> {
         }
     }
 
-    pub(super) fn is_heartbeat_interval_set(&self) -> bool {
-        self.is_set(match self.group_type {
-            GroupType::Classic | GroupType::Consumer => "group.consumer.heartbeat.interval.ms",
-            GroupType::Share => "group.share.heartbeat.interval.ms",
-            GroupType::Streams => "group.streams.heartbeat.interval.ms",
-        })
-    }
-
-    pub(super) fn is_assignment_interval_set(&self) -> bool {
-        self.is_set(match self.group_type {
-            GroupType::Classic | GroupType::Consumer => "group.consumer.assignment.interval.ms",
-            GroupType::Share => "group.share.assignment.interval.ms",
-            GroupType::Streams => "group.streams.assignment.interval.ms",
-        })
-    }
-
-    /// Whether the broker setting `name`, or the group setting that overrides it, was set explicitly.
-    fn is_set(&self, name: &str) -> bool {
-        let values = &self.broker().values;
-        values.fixed.contains_key(name)
-            || values.dynamic.contains_key(name)
-            || values.dynamic_default.contains_key(name)
-            || self.group_setting(name.trim_start_matches("group.")).is_some()
+    pub(super) fn explicit_intervals(&self) -> ExplicitIntervals {
+        let (broker, overrides) = (self.broker(), self.overrides());
+        match self.group_type {
+            GroupType::Classic | GroupType::Consumer => broker.consumer_groups.explicit_intervals(overrides),
+            GroupType::Share => broker.share_groups.explicit_intervals(overrides),
+            GroupType::Streams => broker.streams_groups.explicit_intervals(overrides),
+        }
     }
 
     pub(super) fn members_on_broker(&self) -> usize {

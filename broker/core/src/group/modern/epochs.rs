@@ -54,7 +54,7 @@ impl Epochs {
             return false;
         }
         let mut interval_ms = i64::from(cx.settings().assignment_interval_ms);
-        if !cx.is_assignment_interval_set() {
+        if !cx.explicit_intervals().assignment {
             interval_ms = interval_ms.min((size / SIZE_PER_MS) as i64);
         }
         // The wall clock can step back.
@@ -100,7 +100,7 @@ impl Context<'_> {
         let members = self.members_on_broker() as i64;
         let mut interval_ms = i64::from(self.settings().heartbeat_interval_ms);
         let paced_ms = (members * SETTLED_SPACING_MS).max(SETTLED_INTERVAL_MS);
-        if paced_ms < interval_ms && !self.is_heartbeat_interval_set() {
+        if paced_ms < interval_ms && !self.explicit_intervals().heartbeat {
             interval_ms = paced_ms;
         }
         if is_waiting {

@@ -1,7 +1,6 @@
 //! The settings that a member receives or must match, from version 1 of StreamsGroupHeartbeat on.
 
 use super::topology::KeyValue;
-use crate::config::definition;
 use crate::group::modern::Context;
 
 /// The group's effective settings for one member.
@@ -17,19 +16,13 @@ pub struct MemberSettings {
 
 impl MemberSettings {
     pub(super) fn new(tags: &[KeyValue], cx: &Context) -> MemberSettings {
-        let text = |name: &str| {
-            let own = cx.group_setting(name.trim_start_matches("group."));
-            own.or_else(|| cx.broker().values.effective(name)).unwrap_or_default()
-        };
-        // The values were validated when they were set.
-        let interval_ms: i32 = text("group.streams.task.offset.interval.ms").parse().unwrap_or(0);
-        let min_interval_ms: i32 = text("group.streams.min.task.offset.interval.ms").parse().unwrap_or(0);
-        let mut missing = definition::list(text("group.streams.rack.aware.assignment.tags"));
-        missing.retain(|key| tags.iter().all(|tag| *tag.key != **key));
+        let config = cx.broker().streams_groups.of_members(cx.overrides());
+        let mut missing_tags = config.rack_aware_assignment_tags;
+        missing_tags.retain(|key| tags.iter().all(|tag| *tag.key != **key));
         MemberSettings {
-            task_offset_interval_ms: interval_ms.max(min_interval_ms),
-            acceptable_recovery_lag: text("group.streams.acceptable.recovery.lag").parse().unwrap_or(-1),
-            missing_tags: missing.into_iter().map(str::to_owned).collect(),
+            task_offset_interval_ms: config.task_offset_interval_ms,
+            acceptable_recovery_lag: config.acceptable_recovery_lag,
+            missing_tags,
         }
     }
 }

@@ -20,7 +20,7 @@ use crate::tiering::{Tiering, stored};
 const HOLD_MS: i64 = 24 * 3_600_000;
 
 pub(super) fn is_held(broker: &Broker) -> bool {
-    let until_ms = broker.config().deletion_hold_until_ms();
+    let until_ms = broker.config().log_deletion_hold_until_ms;
     until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms
 }
 
