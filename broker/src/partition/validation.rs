@@ -120,6 +120,9 @@ pub(crate) fn target(batch: &Batch, config: &TopicConfig) -> Option<(Codec, Opti
 /// Validates the records, which may decompress to at most `max` bytes. Returns the batch with the correct maximum timestamp in
 /// its header, and whether its offset deltas count up from 0.
 fn check(batch: &Batch, config: &TopicConfig, now_ms: i64, max: usize) -> Result<(Batch, bool), IntakeError> {
+    if own_codec(batch) != Codec::None {
+        check_record_sizes(batch, config, max)?;
+    }
     if is_trusted(batch, config) {
         return Ok((batch.clone(), true));
     }
@@ -150,9 +153,36 @@ fn check(batch: &Batch, config: &TopicConfig, now_ms: i64, max: usize) -> Result
         Ok(_) if count > 0 => Err(IntakeError::Records { faults, count, timestamps }),
         Ok(_) if is_stamped || largest == batch.header().max_timestamp() => Ok((batch.clone(), is_numbered)),
         Ok(_) => Ok((batch.with_max_timestamp(largest), is_numbered)),
-        Err(error) if is_too_large(&error) => Err(IntakeError::Unpacked { max, uncompressed: false }),
-        Err(error) => Err(IntakeError::Malformed(error)),
+        Err(error) => Err(unreadable(error, max)),
     }
+}
+
+fn unreadable(error: DecodeError, max: usize) -> IntakeError {
+    if is_too_large(&error) {
+        IntakeError::Unpacked { max, uncompressed: false }
+    } else {
+        IntakeError::Malformed(error)
+    }
+}
+
+/// Applies `max.decompressed.message.bytes` to records that were produced compressed. It is a scan of its own, so that only
+/// topics with that limit pay for it.
+fn check_record_sizes(batch: &Batch, config: &TopicConfig, max: usize) -> Result<(), IntakeError> {
+    let limit = config.max_decompressed_message_bytes;
+    if limit >= limits::UNPACKED_BATCH_BYTES.max(config.max_message_bytes) {
+        return Ok(());
+    }
+    let mut index = 0;
+    let too_large = visit_records(batch.bytes(), max, |record| {
+        if record.size > limit {
+            return ControlFlow::Break(record.size);
+        }
+        index += 1;
+        ControlFlow::Continue(())
+    });
+    let Some(size) = too_large.map_err(|error| unreadable(error, max))? else { return Ok(()) };
+    let reason = format!("record {index} decompresses to {size} bytes, max.decompressed.message.bytes is {limit}");
+    Err(IntakeError::Records { faults: vec![RecordFault { index, reason }], count: 1, timestamps: false })
 }
 
 /// Rewrites the batch with offset deltas that count up from 0. Consumers track each record's offset: they would skip all but the

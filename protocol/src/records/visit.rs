@@ -29,6 +29,8 @@ pub struct RecordMark {
     pub timestamp: i64,
     /// Whether its key is not null.
     pub has_key: bool,
+    /// Its uncompressed size in bytes, without the length that precedes it.
+    pub size: usize,
 }
 
 /// Shows `visit` the records of a whole batch in their order, until it breaks with a value or the batch ends. Compressed
@@ -80,12 +82,16 @@ struct Cursor {
     offset_delta: i32,
     timestamp_delta: i64,
     has_key: bool,
+    size: usize,
 }
 
 impl Cursor {
-    fn of(record: &Record<'_>) -> Cursor {
-        let Record { offset_delta, timestamp_delta, key, .. } = *record;
-        Cursor { offset_delta, timestamp_delta, has_key: key.is_some() }
+    /// Takes one record of any shape off the front.
+    fn read(rest: &mut &[u8]) -> Result<Cursor, RecordError> {
+        let mut length = *rest;
+        let Record { offset_delta, timestamp_delta, key, .. } = Record::read(rest)?;
+        let size = read_i32(&mut length).unwrap_or_default().unsigned_abs() as usize;
+        Ok(Cursor { offset_delta, timestamp_delta, has_key: key.is_some(), size })
     }
 
     /// Takes one record off the front.
@@ -93,7 +99,7 @@ impl Cursor {
     fn take(rest: &mut &[u8]) -> Result<Cursor, RecordError> {
         match Cursor::take_ordinary(rest) {
             Some(place) => Ok(place),
-            None => Record::read(rest).map(|record| Cursor::of(&record)),
+            None => Cursor::read(rest),
         }
     }
 
@@ -103,7 +109,8 @@ impl Cursor {
     fn take_ordinary(rest: &mut &[u8]) -> Option<Cursor> {
         let (bytes, mut at) = (*rest, 0);
         let length = short_number(bytes, &mut at)?;
-        let end = at + usize::try_from(length).ok()?;
+        let size = usize::try_from(length).ok()?;
+        let end = at + size;
         let record = bytes.get(..end)?;
         at += 1; // attributes
         let timestamp_delta = short_number(record, &mut at)?;
@@ -116,7 +123,7 @@ impl Cursor {
             return None;
         }
         *rest = &bytes[end..];
-        Some(Cursor { offset_delta, timestamp_delta: timestamp_delta.into(), has_key: key >= 0 })
+        Some(Cursor { offset_delta, timestamp_delta: timestamp_delta.into(), has_key: key >= 0, size })
     }
 }
 
@@ -164,9 +171,9 @@ fn walk<B>(
     let mut found = 0;
     loop {
         match next() {
-            Ok(Some(Cursor { offset_delta, timestamp_delta, has_key })) if found < claimed => {
+            Ok(Some(Cursor { offset_delta, timestamp_delta, has_key, size })) if found < claimed => {
                 let timestamp = append_time.unwrap_or(base.wrapping_add(timestamp_delta));
-                if let ControlFlow::Break(value) = visit(RecordMark { offset_delta, timestamp, has_key }) {
+                if let ControlFlow::Break(value) = visit(RecordMark { offset_delta, timestamp, has_key, size }) {
                     return Ok(Some(value));
                 }
                 found += 1;
@@ -205,9 +212,9 @@ impl Unpacked<'_, '_> {
             return self.next_in_parts().map(Some);
         }
         let mut rest = piece;
-        let record = Record::read(&mut rest)?;
+        let cursor = Cursor::read(&mut rest)?;
         self.at = self.end - rest.len();
-        Ok(Some(Cursor::of(&record)))
+        Ok(Some(cursor))
     }
 
     /// The next piece; `false` if there is none.
@@ -223,6 +230,7 @@ impl Unpacked<'_, '_> {
         let mut left = usize::MAX;
         let length = self.number(&mut left)?;
         left = usize::try_from(length).map_err(|_| RecordError::BadLength(length))?;
+        let size = left;
         self.skip(1, &mut left)?; // attributes
         let timestamp_delta = self.varint(&mut left, read_i64)?;
         let offset_delta = self.number(&mut left)?;
@@ -241,7 +249,7 @@ impl Unpacked<'_, '_> {
         if left > 0 {
             return Err(RecordError::TrailingBytes(left).into());
         }
-        Ok(Cursor { offset_delta, timestamp_delta, has_key })
+        Ok(Cursor { offset_delta, timestamp_delta, has_key, size })
     }
 
     fn number(&mut self, left: &mut usize) -> Result<i32, Stop> {

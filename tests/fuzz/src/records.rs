@@ -136,14 +136,15 @@ fn check_batch(bytes: Vec<u8>) {
             assert_eq!(record.headers().len(), record.headers().count());
             _ = ControlRecord::parse(&record).and_then(|control| control.coordinator_epoch());
             let (timestamp, has_key) = (decoded.timestamp(&record), record.key.is_some());
-            found.push(RecordMark { offset_delta: record.offset_delta, timestamp, has_key });
+            found.push(RecordMark { offset_delta: record.offset_delta, timestamp, has_key, size: 0 });
         }
         assert!(RecordSpans::new(decoded.body()).map_while(Result::ok).count() >= found.len());
     }
 
     let Some(marks) = validated(&batch, CAP).filter(|marks| !marks.is_empty()) else { return };
     let decoded = decoded.expect("a validated batch can be decompressed");
-    assert_eq!(found, marks);
+    // A decoded record does not know its encoded size.
+    assert_eq!(found, Vec::from_iter(marks.iter().map(|mark| RecordMark { size: 0, ..*mark })));
     let renumbered = decoded.renumbered().expect("a validated batch can be renumbered");
     let repacked = repack(&renumbered, Codec::None, None, header.max_timestamp()).expect("it needs no codec");
     assert_eq!(keys_and_values(&records(&repacked, CAP).expect("it needs no codec")), keys_and_values(&decoded));

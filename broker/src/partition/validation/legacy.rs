@@ -5,7 +5,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::legacy::{Converted, LegacyError, convert_produced};
 use jackdaw_protocol::records::{Batch, Codec, CompressionError, records, repack};
 
-use super::{IntakeError, LARGE, check, target};
+use super::{IntakeError, LARGE, check, check_record_sizes, target};
 
 /// A request worker compresses at most this many bytes of one set, which takes about a millisecond.
 const INLINE_COMPRESSED_BYTES: usize = 128 * 1024;
@@ -62,6 +62,9 @@ fn validate(converted: &Converted, config: &TopicConfig, now_ms: i64) -> Result<
     let (plain, max) = (&converted.batch, config.max_message_bytes);
     if plain.header().is_log_append_time() {
         return Err(SetError::LogAppendTime);
+    }
+    if converted.codec != Codec::None {
+        check_record_sizes(plain, config, usize::MAX)?;
     }
     check(plain, config, now_ms, usize::MAX)?;
     let compress = |codec, level| {

@@ -217,3 +217,18 @@ fn a_head_that_names_a_wrong_largest_timestamp_is_put_right() {
         }
     }
 }
+
+#[test]
+fn a_compressed_record_above_max_decompressed_message_bytes_is_rejected() {
+    // The larger records span several pieces of the decompressed stream.
+    for limit in [1_000, 900_000] {
+        let limited = config(&[("max.decompressed.message.bytes", &limit.to_string())]);
+        let (fitting, large) = (vec![0; limit - 20], vec![0; limit]);
+        for codec in Codec::ALL {
+            assert!(take_in(&batch(codec, &[(NOW, None, &fitting), (NOW, None, &fitting)]), &limited, NOW).is_ok());
+            let result = take_in(&batch(codec, &[(NOW, None, &fitting), (NOW, None, &large)]), &limited, NOW);
+            let is_rejected = matches!(&result, Err(IntakeError::Records { faults, .. }) if faults[0].index == 1);
+            assert_eq!(is_rejected, codec != Codec::None, "{codec}, {limit}");
+        }
+    }
+}

@@ -126,9 +126,9 @@ proptest! {
         }
         let (mut ours, mut theirs) = (&body[..], &body[..]);
         while let Some(place) = Cursor::take_ordinary(&mut ours) {
-            let record = Cursor::of(&Record::read(&mut theirs).unwrap());
+            let record = Cursor::read(&mut theirs).unwrap();
             prop_assert_eq!(ours, theirs);
-            let parts = |place: &Cursor| (place.offset_delta, place.timestamp_delta, place.has_key);
+            let parts = |place: &Cursor| (place.offset_delta, place.timestamp_delta, place.has_key, place.size);
             prop_assert_eq!(parts(&place), parts(&record));
         }
         prop_assert!(is_damaged || ours.is_empty());

@@ -413,7 +413,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, 2147483639),
         Medium,
         ClusterWide,
-        "Has no effect: a produced batch may decompress to 128 MiB, or to max.message.bytes if that is larger.",
+        "The largest decompressed size of one record in a compressed batch that is produced. The whole batch may decompress to \
+         128 MiB, or to max.message.bytes if that is larger.",
     ),
     row(
         "message.max.bytes",
