@@ -42,7 +42,7 @@ mod signing;
 pub mod store;
 mod suites;
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 mod trust;
 mod x509;
 

@@ -125,6 +125,7 @@ pub(crate) fn run(args: ServeArgs) -> ExitCode {
         data_dir: args.data_dir,
         listen: args.listen,
         add_scram: args.add_scram,
+        memory_bytes: ProcessUsage::memory_limit(),
     };
     let loaded = match load(sources) {
         Ok(loaded) => loaded,
@@ -180,11 +181,10 @@ fn exit_on_signals_while_loading() -> std::io::Result<()> {
 
 /// Loads the configuration, with what `kafka-storage format` has recorded in its data directories.
 fn load(mut sources: ConfigSources) -> Result<Loaded, String> {
-    let memory = ProcessUsage::memory_limit();
-    let loaded = Config::load_for_memory(&sources, memory).map_err(|errors| errors.to_string())?;
+    let loaded = Config::load(&sources).map_err(|errors| errors.to_string())?;
     let Some(formatted) = Formatted::read(&loaded.config.log_dirs)? else { return Ok(loaded) };
     formatted.add_to(&mut sources, &loaded.config);
-    Config::load_for_memory(&sources, memory).map_err(|errors| errors.to_string())
+    Config::load(&sources).map_err(|errors| errors.to_string())
 }
 
 fn listener_for_console(config: &Config, listener: &Listener) -> embedded::Listener {

@@ -65,9 +65,9 @@ impl Credentials {
                 }
                 None => (Login(State::Told), plain::message(name, password)),
             },
-            Credentials::Bearer(token) => (Login(State::Told), oauth::message(token)),
+            Credentials::Bearer(token) => (Login(State::Told), oauth::message(token, &BTreeMap::new())),
             Credentials::BearerWithExtensions(token, extensions) => {
-                (Login(State::Told), oauth::message_with(token, extensions))
+                (Login(State::Told), oauth::message(token, extensions))
             }
         }
     }

@@ -12,9 +12,6 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 const SEPARATOR: char = '\u{1}';
 
-/// What a client answers to the reason of a refusal, so that the exchange can end.
-pub const ACKNOWLEDGED: &[u8] = b"\x01";
-
 /// What a client's message says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bearer {
@@ -45,13 +42,8 @@ pub fn parse(message: &[u8]) -> Result<Bearer, Refusal> {
     Ok(Bearer { token: token.into(), authorization: authorization.replace("=2C", ",").replace("=3D", "=") })
 }
 
-/// A client's only message.
-pub fn message(token: &Secret) -> Vec<u8> {
-    message_with(token, &BTreeMap::new())
-}
-
 /// A client's only message, with SASL extensions (RFC 7628, 3.1).
-pub(super) fn message_with(token: &Secret, extensions: &BTreeMap<String, Secret>) -> Vec<u8> {
+pub(super) fn message(token: &Secret, extensions: &BTreeMap<String, Secret>) -> Vec<u8> {
     let mut message = format!("n,,{SEPARATOR}auth=Bearer {}{SEPARATOR}", token.reveal());
     message.extend(extensions.iter().map(|(name, value)| format!("{name}={}{SEPARATOR}", value.reveal())));
     message.push(SEPARATOR);

@@ -99,8 +99,6 @@ pub struct Server {
     certificates: Vec<CertificateDer<'static>>,
     skipped: Vec<TlsError>,
     rules: Rules,
-    may_rename: bool,
-    may_lose_hosts: bool,
 }
 
 /// What is needed to dial.
@@ -186,7 +184,7 @@ impl Settings {
         let (password, key_password) = (self.get("ssl.keystore.password"), self.get("ssl.key.password"));
         let (place, identity) = match (self.get(KEY), self.get(CHAIN), self.file(KEYSTORE)) {
             (None, None, None) => return Ok(None),
-            (None, None, Some((place, bytes))) => (place, Identity::all_from_store(bytes?, password, key_password)),
+            (None, None, Some((place, bytes))) => (place, Identity::from_store(bytes?, password, key_password)),
             (Some(key), Some(chain), None) => (
                 KEY.to_owned(),
                 Identity::from_pem(chain.as_bytes(), key.as_bytes(), key_password).map(|only| vec![only]),
@@ -285,8 +283,6 @@ impl Settings {
             certificates: keys.certificates(),
             skipped,
             rules,
-            may_rename: self.is_set(DN_CHANGES),
-            may_lose_hosts: self.is_set(SAN_CHANGES),
         })
     }
 
@@ -354,14 +350,6 @@ impl Server {
     /// Why keys of the keystore are not used, if it has unusable ones among others.
     pub fn skipped_keys(&self) -> &[TlsError] {
         &self.skipped
-    }
-
-    /// Checks that clients of `before` would accept this as the same server: it has the same subjects, and at least its hosts.
-    ///
-    /// # Errors
-    /// They would not, and no setting allows it.
-    pub fn check_successor_of(&self, before: &Server) -> Result<(), TlsError> {
-        check_successors(&self.certificates, &before.certificates, self.may_rename, self.may_lose_hosts)
     }
 }
 

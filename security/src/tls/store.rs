@@ -91,20 +91,11 @@ impl Form {
 }
 
 impl Identity {
-    /// The first key of a keystore. Without `key_password`, the key has the password of the store.
+    /// All keys of a keystore that the passwords open; at least one. Without `key_password`, a key has the password of the store.
     ///
     /// # Errors
     /// It has no key, no certificate, or another password.
     pub fn from_store(
-        bytes: &[u8],
-        password: Option<&str>,
-        key_password: Option<&str>,
-    ) -> Result<Identity, StoreError> {
-        Identity::all_from_store(bytes, password, key_password)?.into_iter().next().ok_or(StoreError::NoKey)
-    }
-
-    /// All keys of a keystore that the passwords open; at least one.
-    pub fn all_from_store(
         bytes: &[u8],
         password: Option<&str>,
         key_password: Option<&str>,

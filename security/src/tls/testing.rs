@@ -4,7 +4,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use rustls::pki_types::CertificateDer;
 
 use super::reload::handshake;
-use super::{Settings, explain};
+use super::{Identity, Settings, StoreError, explain};
 
 pub(super) type Ca = CertifiedIssuer<'static, KeyPair>;
 
@@ -15,6 +15,15 @@ macro_rules! generated {
     };
 }
 pub(super) use generated;
+
+/// The first key of a keystore.
+pub(crate) fn first_key(
+    store: &[u8],
+    password: Option<&str>,
+    key_password: Option<&str>,
+) -> Result<Identity, StoreError> {
+    Identity::from_store(store, password, key_password).map(|mut keys| keys.remove(0))
+}
 
 /// A certificate for `localhost` with this common name.
 pub(super) fn named(name: &str) -> CertificateParams {

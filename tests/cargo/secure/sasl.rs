@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use jackdaw_security::sasl::client::{Credentials, Next};
-use jackdaw_security::sasl::{Mechanism, oauth, scram};
+use jackdaw_security::sasl::{Mechanism, scram};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::requests::text;
 use jackdaw_test_support::{Broker, Client, ClusterOptions};
@@ -376,7 +376,7 @@ fn a_token_is_taken_if_a_key_of_the_set_has_signed_it_for_this_cluster() {
     let told = log_in(&mut client, &Credentials::Bearer(FOREIGN.into()));
     assert_eq!((told.error_code, &told.auth_bytes[..]), (0, &b"{\"status\":\"invalid_token\"}"[..]));
     // A login ends with the client's acknowledgement that it was told why.
-    let acknowledged = SaslAuthenticateRequest::default().with_auth_bytes(oauth::ACKNOWLEDGED.into());
+    let acknowledged = SaslAuthenticateRequest::default().with_auth_bytes(vec![1].into());
     assert_eq!(client.call(2, &acknowledged).error_code, 58);
     broker.wait_for_log("its audience [\"others\"]");
     assert!(!broker.said().contains(&FOREIGN[40..]));

@@ -163,8 +163,8 @@ fn voters(options: &Options, config: &Config) -> Result<Option<String>, CliError
 
 /// Checks a value of `--add-scram` and replaces its password, which must not be stored.
 fn salted(text: &str) -> Result<String, CliError> {
-    let (user, credentials) = users::parse_with_credentials(text)
-        .map_err(|why| usage(format!("Cannot read a value of --add-scram: {why}")))?;
+    let (user, credentials) =
+        users::parse(text).map_err(|why| usage(format!("Cannot read a value of --add-scram: {why}")))?;
     let (Some(Credentials::Password { password, .. }), Some(hash)) = (credentials, user.mechanism.hash()) else {
         return Ok(text.to_owned());
     };

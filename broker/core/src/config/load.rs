@@ -50,66 +50,58 @@ impl Config {
     /// # Errors
     /// All that is wrong, at once.
     pub fn load(sources: &ConfigSources) -> Result<Loaded, ConfigErrors> {
-        load(sources, None)
+        let mut errors = Vec::new();
+        let sources = &ConfigSources { env: images::variables::resolve(&sources.env, &mut errors), ..sources.clone() };
+        let collected = sources::collect(sources);
+        let mut warnings = collected.warnings;
+        errors.extend(collected.errors);
+        let mut values = Values { fixed: collected.values, ..Values::default() };
+        providers::resolve(&mut values, &sources.env, &mut errors, &mut warnings);
+        if errors.iter().any(|error| values.fixed.contains_key(&error.key)) {
+            // The checks below would report the unresolved references again, as invalid values.
+            return Err(ConfigErrors(errors));
+        }
+        hints::warn_of_quotes(&values, &mut warnings);
+        check_names(&values.fixed, &mut warnings);
+        drop_placeholders(&mut values);
+        check_types(&values, &mut errors);
+        settle_node_id(&mut values, &mut errors);
+        images::apply_initial_controllers(&mut values, &sources.env, &mut errors);
+        images::ignored_controllers::check(&values, &sources.env, collected.cluster_id.is_some(), &mut errors);
+        images::apply_internal_topic_defaults(&mut values, &sources.env);
+        let advertised = advertised::complete(&mut values, &sources.env);
+        let listeners = listener::read(&values, &mut errors);
+        let jaas_path = JaasFile::path_in(&sources.env).or_else(|| images::mounted_jaas_file(&sources.env));
+        let scram_users =
+            images::apply_security(&mut values, &sources.env, &listeners, jaas_path.is_some(), &mut errors);
+        check_listener_prefixes(&values, &listeners, &mut warnings);
+        checks::check(&values, &mut errors);
+        checks::check_start(&values, &mut errors, &mut warnings);
+        errors.extend(super::schemas::Endpoint::read(&values, &listeners.clients, &listeners.controllers).err());
+        quorum::check(&values, &listeners, &mut errors, &mut warnings);
+        let jaas_file = jaas_path.map(|path| JaasFile::load(&path, &sources.env, sources::read_named_file));
+        sasl::kerberos::copy_jaas_file(&mut values, jaas_file.as_ref(), &listeners, &mut errors);
+        let mut sasl = sasl::read(&values, jaas_file.as_ref(), &listeners, &mut errors, &mut warnings);
+        sasl::add_users_of_image(&mut sasl, scram_users);
+        sasl::add_first_users(&mut sasl, &sources.add_scram, &mut errors);
+        if !errors.is_empty() {
+            hints::explain(&values, &mut errors);
+            return Err(ConfigErrors(errors));
+        }
+        let opened = quorum::opened(&values, &listeners.controllers);
+        let mut notes = notes(&values, &listeners.controllers, &opened);
+        notes.extend(advertised);
+        notes.extend(memory::scale_defaults(&mut values, sources.memory_bytes));
+        notes.extend(size_rule::notes(&values));
+        let bootstrap = quorum::bootstrap(&values, &listeners.controllers);
+        let mut config = Config::from_values(values, listeners.clients, opened);
+        config.controller_quorum_bootstrap_servers = bootstrap;
+        config.inter_broker_listener_name = listeners.inter_broker;
+        config.cluster_id = collected.cluster_id;
+        config.sasl = sasl;
+        notes.extend(advertised::notes_for_joining_brokers(&config));
+        Ok(Loaded { config, warnings, notes })
     }
-
-    /// Like [`Config::load`], with the default budgets for a machine or container of this size.
-    pub fn load_for_memory(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, ConfigErrors> {
-        load(sources, memory_bytes)
-    }
-}
-
-fn load(sources: &ConfigSources, memory_bytes: Option<u64>) -> Result<Loaded, ConfigErrors> {
-    let mut errors = Vec::new();
-    let sources = &ConfigSources { env: images::variables::resolve(&sources.env, &mut errors), ..sources.clone() };
-    let collected = sources::collect(sources);
-    let mut warnings = collected.warnings;
-    errors.extend(collected.errors);
-    let mut values = Values { fixed: collected.values, ..Values::default() };
-    providers::resolve(&mut values, &sources.env, &mut errors, &mut warnings);
-    if errors.iter().any(|error| values.fixed.contains_key(&error.key)) {
-        // The checks below would report the unresolved references again, as invalid values.
-        return Err(ConfigErrors(errors));
-    }
-    hints::warn_of_quotes(&values, &mut warnings);
-    check_names(&values.fixed, &mut warnings);
-    drop_placeholders(&mut values);
-    check_types(&values, &mut errors);
-    settle_node_id(&mut values, &mut errors);
-    images::apply_initial_controllers(&mut values, &sources.env, &mut errors);
-    images::ignored_controllers::check(&values, &sources.env, collected.cluster_id.is_some(), &mut errors);
-    images::apply_internal_topic_defaults(&mut values, &sources.env);
-    let advertised = advertised::complete(&mut values, &sources.env);
-    let listeners = listener::read(&values, &mut errors);
-    let jaas_path = JaasFile::path_in(&sources.env).or_else(|| images::mounted_jaas_file(&sources.env));
-    let scram_users = images::apply_security(&mut values, &sources.env, &listeners, jaas_path.is_some(), &mut errors);
-    check_listener_prefixes(&values, &listeners, &mut warnings);
-    checks::check(&values, &mut errors);
-    checks::check_start(&values, &mut errors, &mut warnings);
-    errors.extend(super::schemas::Endpoint::read(&values, &listeners.clients, &listeners.controllers).err());
-    quorum::check(&values, &listeners, &mut errors, &mut warnings);
-    let jaas_file = jaas_path.map(|path| JaasFile::load(&path, &sources.env, sources::read_named_file));
-    sasl::kerberos::copy_jaas_file(&mut values, jaas_file.as_ref(), &listeners, &mut errors);
-    let mut sasl = sasl::read(&values, jaas_file.as_ref(), &listeners, &mut errors, &mut warnings);
-    sasl::add_users_of_image(&mut sasl, scram_users);
-    sasl::add_first_users(&mut sasl, &sources.add_scram, &mut errors);
-    if !errors.is_empty() {
-        hints::explain(&values, &mut errors);
-        return Err(ConfigErrors(errors));
-    }
-    let opened = quorum::opened(&values, &listeners.controllers);
-    let mut notes = notes(&values, &listeners.controllers, &opened);
-    notes.extend(advertised);
-    notes.extend(memory::scale_defaults(&mut values, memory_bytes));
-    notes.extend(size_rule::notes(&values));
-    let bootstrap = quorum::bootstrap(&values, &listeners.controllers);
-    let mut config = Config::from_values(values, listeners.clients, opened);
-    config.controller_quorum_bootstrap_servers = bootstrap;
-    config.inter_broker_listener_name = listeners.inter_broker;
-    config.cluster_id = collected.cluster_id;
-    config.sasl = sasl;
-    notes.extend(advertised::notes_for_joining_brokers(&config));
-    Ok(Loaded { config, warnings, notes })
 }
 
 /// Settings that were Kafka's once: found in files that have come a long way.

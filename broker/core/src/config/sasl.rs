@@ -266,7 +266,7 @@ fn add_first_user(sasl: &mut Sasl, user: ScramUser, credentials: Option<Credenti
 /// Reads the users of `--add-scram`.
 pub(super) fn add_first_users(sasl: &mut Sasl, texts: &[String], errors: &mut Vec<ConfigError>) {
     for text in texts {
-        match users::parse_with_credentials(text) {
+        match users::parse(text) {
             Ok((user, credentials)) => add_first_user(sasl, user, credentials),
             Err(why) => {
                 let message = format!("Cannot read a value of --add-scram: {why}.");

@@ -34,6 +34,8 @@ pub struct ConfigSources {
     pub listen: Vec<String>,
     /// `--add-scram SCRAM-SHA-256=[name=...,password=...]`, any number.
     pub add_scram: Vec<String>,
+    /// The memory of the machine or container, which the default budgets follow.
+    pub memory_bytes: Option<u64>,
 }
 
 impl ConfigSources {

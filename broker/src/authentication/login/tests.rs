@@ -36,7 +36,7 @@ impl Scene {
         let sources = ConfigSources { overrides: overrides.collect(), ..ConfigSources::default() };
         let config = Config::load(&sources).unwrap().config;
         let authentication = Authentication::new(&config, Arc::new(Clock::new()));
-        let users = [users::parse("SCRAM-SHA-256=[name=carol,password=geheim]").unwrap()];
+        let users = [users::parse("SCRAM-SHA-256=[name=carol,password=geheim]").unwrap().0];
         let mut scene = Scene { authentication, access: Access::default(), version: 0 };
         scene.publish(scram_users::first(&Access::default(), &users));
         scene
@@ -86,7 +86,8 @@ impl Scene {
             match exchange.take(&answer.token) {
                 Ok(Next::Send(next)) => token = next,
                 Ok(Next::Done) => return Ok(answer.session_ms),
-                Err(_) => token = jackdaw_security::sasl::oauth::ACKNOWLEDGED.to_vec(),
+                // The client acknowledges the error (RFC 7628, 3.2.3).
+                Err(_) => token = vec![1],
             }
         }
     }
@@ -260,7 +261,7 @@ fn controller_without_metadata() -> Scene {
         ("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
     ]);
     for name in ["node", "admin"] {
-        config.sasl.first_users.push(users::parse(&format!("SCRAM-SHA-256=[name={name},password=old]")).unwrap());
+        config.sasl.first_users.push(users::parse(&format!("SCRAM-SHA-256=[name={name},password=old]")).unwrap().0);
         for accepted in config.sasl.listeners.values_mut().flatten() {
             accepted.users.insert(name.to_owned(), "old".into());
         }

@@ -58,6 +58,6 @@ fn each_wish_gets_kafkas_answer_and_only_the_good_ones_become_records() {
     apply(&mut access, &records);
     // The entry that is left keeps the users of the first start out.
     assert_eq!(access.scram.keys().collect::<Vec<_>>(), [NOBODY]);
-    let first_users = [users::parse("SCRAM-SHA-256=[name=admin,password=x]").unwrap()];
+    let first_users = [users::parse("SCRAM-SHA-256=[name=admin,password=x]").unwrap().0];
     assert_eq!((first(&access, &first_users).len(), first(&Access::default(), &first_users).len()), (0, 2));
 }

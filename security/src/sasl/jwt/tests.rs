@@ -173,7 +173,7 @@ fn rsa_modulus_may_have_a_leading_zero_padding_or_the_standard_alphabet() {
     use pkcs8::der::Decode;
 
     let keystore = include_bytes!("../../../tests/fixtures/tls/generated/key-pss.pem");
-    let key = crate::tls::Identity::from_store(keystore, None, None).unwrap().key;
+    let key = crate::tls::testing::first_key(keystore, None, None).unwrap().key;
     let key = pkcs8::PrivateKeyInfoRef::from_der(key.secret_der()).unwrap().private_key;
     let pair = ring::rsa::KeyPair::from_der(key.as_bytes()).unwrap();
     let token = signed_with("RS256", |message| {

@@ -25,13 +25,9 @@ impl ScramUser {
     }
 }
 
-/// Reads one such text. The errors repeat no password.
-pub fn parse(text: &str) -> Result<ScramUser, String> {
-    parse_with_credentials(text).map(|(user, _)| user)
-}
-
-/// The same, with what a client needs to authenticate as that user; none if the text has only a salted password.
-pub fn parse_with_credentials(text: &str) -> Result<(ScramUser, Option<Credentials>), String> {
+/// Reads one such text: the user, and what a client needs to authenticate as that user, unless the text has only a salted
+/// password. The errors repeat no password.
+pub fn parse(text: &str) -> Result<(ScramUser, Option<Credentials>), String> {
     let example = "write SCRAM-SHA-256=[name=USER,password=PASSWORD]";
     let (mechanism, rest) = text.trim().split_once('=').ok_or_else(|| format!("it has no equals sign: {example}"))?;
     let known = Mechanism::from_name(mechanism).and_then(|known| Some((known, known.hash()?)));

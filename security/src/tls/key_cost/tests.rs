@@ -7,8 +7,8 @@ use super::*;
 use crate::client::JAAS;
 use crate::tls::requested_keys::check;
 use crate::tls::settings::KEY;
-use crate::tls::testing::assert_rejected;
-use crate::tls::{Identity, store};
+use crate::tls::store;
+use crate::tls::testing::{assert_rejected, first_key};
 
 fn sequence(parts: &[Vec<u8>]) -> Vec<u8> {
     AnyRef::new(Tag::Sequence, &parts.concat()).unwrap().to_der().unwrap()
@@ -69,7 +69,7 @@ fn unusable_parameters_are_rejected_in_pem_and_in_pkcs12() {
             // A store is recognized by the long form of its length.
             store.insert(1, 0x81);
         }
-        assert_rejected(Identity::from_store(&store, Some("x"), None).map_err(|error| error.to_string()), reason);
+        assert_rejected(first_key(&store, Some("x"), None).map_err(|error| error.to_string()), reason);
         assert_rejected(store::trusted(&store, Some("x")).map_err(|error| error.to_string()), reason);
     }
 }

@@ -2,8 +2,8 @@ use x509_cert::der::Tagged;
 use x509_cert::der::asn1::AnyRef;
 
 use super::*;
-use crate::tls::testing::generated;
-use crate::tls::{Identity, StoreError, x509};
+use crate::tls::testing::{first_key, generated};
+use crate::tls::{StoreError, x509};
 
 const STORE: &[u8] = generated!("empty-password.p12");
 
@@ -43,7 +43,7 @@ fn has_sequences(value: AnyRef<'_>) -> bool {
 }
 
 fn key(store: &[u8], password: Option<&str>) -> Result<Vec<u8>, StoreError> {
-    Identity::from_store(store, password, None).map(|found| [found.key.secret_der(), &found.chain[0]].concat())
+    first_key(store, password, None).map(|found| [found.key.secret_der(), &found.chain[0]].concat())
 }
 
 #[test]
@@ -96,19 +96,19 @@ fn key_opens_even_if_the_password_of_the_store_decrypts_it_with_valid_padding() 
         .take(20_000)
         .find(|bytes| matches!(open(bytes, "store"), Err(Error::InvalidPrivateKey)))
         .unwrap();
-    Identity::from_store(&bytes, Some("store"), Some("key")).unwrap();
+    first_key(&bytes, Some("store"), Some("key")).unwrap();
 }
 
 #[test]
 fn key_may_have_another_password_than_the_store() {
     let mut store = with_two_passwords(&open(STORE, "").unwrap());
     let opened = |store: &Pfx, key_password| {
-        Identity::from_store(&store.to_der().unwrap(), Some("store"), key_password).map(|found| found.key)
+        first_key(&store.to_der().unwrap(), Some("store"), key_password).map(|found| found.key)
     };
     // The MAC is still that of the store with one password.
     assert_eq!(opened(&store, Some("key")), Err(StoreError::WrongPassword("ssl.keystore.password")));
     store.mac_data = None;
-    assert_eq!(opened(&store, Some("key")).unwrap(), Identity::from_store(STORE, None, None).unwrap().key);
+    assert_eq!(opened(&store, Some("key")).unwrap(), first_key(STORE, None, None).unwrap().key);
     let error = opened(&store, Some("wrong")).unwrap_err();
     assert_eq!(error, StoreError::WrongPassword("ssl.key.password"));
 }

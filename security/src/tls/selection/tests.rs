@@ -3,7 +3,7 @@ use rcgen::{CertificateParams, SanType, date_time_ymd};
 
 use super::*;
 use crate::tls::reload::{Active, Usage};
-use crate::tls::testing::{ca, connect, generated, issue, named, stores};
+use crate::tls::testing::{ca, connect, first_key, generated, issue, named, stores};
 use crate::tls::{Identity, Settings, signing};
 
 const PASSWORD: &[(&str, &str)] = &[("ssl.keystore.password", "secret")];
@@ -22,7 +22,7 @@ fn with_keys(keystores: &[&str], truststore: &str) -> Settings {
 }
 
 fn identity(keystore: &str) -> Identity {
-    Identity::from_store(keystore.as_bytes(), None, None).unwrap()
+    first_key(keystore.as_bytes(), None, None).unwrap()
 }
 
 fn expired() -> CertificateParams {
@@ -58,7 +58,7 @@ fn client_presents_the_certificate_of_a_ca_that_the_server_trusts() {
 
 #[test]
 fn key_whose_algorithm_the_peer_supports_is_preferred() {
-    let load = |keystore| Arc::new(signing::load(&Identity::from_store(keystore, None, None).unwrap()).ok().unwrap());
+    let load = |keystore| Arc::new(signing::load(&first_key(keystore, None, None).unwrap()).ok().unwrap());
     let keys = Keys(vec![load(generated!("key-p521.pem")), load(generated!("version-1.pem"))]);
     for (index, scheme) in [(0, SignatureScheme::ECDSA_NISTP521_SHA512), (1, SignatureScheme::ECDSA_NISTP256_SHA256)] {
         assert_eq!(keys.choose(&[scheme], |_| false).unwrap().cert, keys.0[index].cert);

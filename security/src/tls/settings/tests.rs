@@ -54,14 +54,14 @@ fn certificates_without_extensions_are_shown_and_taken_if_an_authority_has_signe
 }
 
 /// With a new certificate of this name, for these hosts.
-fn server(settings: &[(&str, &str)], name: &str, hosts: &[&str]) -> Server {
+fn with_certificate(settings: &[(&str, &str)], name: &str, hosts: &[&str]) -> Settings {
     let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
     let mut params = CertificateParams::new(hosts).unwrap();
     params.distinguished_name.push(DnType::CommonName, name);
     let key = KeyPair::generate().unwrap();
     let (chain, key) = (params.self_signed(&key).unwrap().pem(), key.serialize_pem());
     let own = [(CHAIN, chain.as_str()), (KEY, key.as_str())];
-    Settings::new(own.into_iter().chain(settings.iter().copied()), |path| Err(path.to_owned())).server().unwrap()
+    Settings::new(own.into_iter().chain(settings.iter().copied()), |path| Err(path.to_owned()))
 }
 
 #[test]
@@ -77,12 +77,13 @@ fn a_truststore_is_opened_by_its_password() {
 
 #[test]
 fn a_certificate_for_another_name_or_fewer_hosts_takes_over_only_where_that_is_allowed() {
-    let before = server(&[], "a", &["x", "y"]);
+    let before = with_certificate(&[], "a", &["x", "y"]).certificates().unwrap();
+    let check = |next: Settings| next.check_names(&next.certificates().unwrap(), &before);
     for (setting, name, hosts) in
         [("ssl.allow.dn.changes", "b", &["x", "y"][..]), ("ssl.allow.san.changes", "a", &["x"])]
     {
-        let refused = server(&[], name, hosts).check_successor_of(&before).unwrap_err();
+        let refused = check(with_certificate(&[], name, hosts)).unwrap_err();
         assert!(refused.to_string().contains(setting), "{refused}");
-        server(&[(setting, "true")], name, hosts).check_successor_of(&before).unwrap();
+        check(with_certificate(&[(setting, "true")], name, hosts)).unwrap();
     }
 }

@@ -1,5 +1,5 @@
 use super::*;
-use crate::tls::testing::{assert_rejected, generated, in_both_roles};
+use crate::tls::testing::{assert_rejected, first_key, generated, in_both_roles};
 use crate::tls::{Identity, pem};
 
 const CAS: &[u8] = generated!("cas.pem");
@@ -84,7 +84,7 @@ fn handshake_that_another_key_has_signed_is_rejected() {
     use crate::tls::reload::handshake;
     use crate::tls::testing::stores;
 
-    let load = |keystore| crate::tls::signing::load(&Identity::from_store(keystore, None, None).unwrap()).ok().unwrap();
+    let load = |keystore| crate::tls::signing::load(&first_key(keystore, None, None).unwrap()).ok().unwrap();
     let ordinary = generated!("version-1.pem");
     let (other, pss) = (generated!("by-p521.pem"), [generated!("key-pss-sha384.pem"), generated!("key-pss.pem")]);
     for (values, chain, key) in [(TLS_12, ordinary, other), (&[], ordinary, other), (&[], pss[0], pss[1])] {

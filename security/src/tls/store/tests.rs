@@ -1,7 +1,7 @@
 //! The stores in `stores/` are keytool's: the key of `CN=alice`, with the store's password or, in JKS, one of its own.
 
 use super::*;
-use crate::tls::testing::generated;
+use crate::tls::testing::{first_key, generated};
 
 const STORE: Option<&str> = Some("storepass");
 const KEY: Option<&str> = Some("keypass1");
@@ -27,7 +27,7 @@ fn one_key_and_its_certificate_come_out_of_every_kind_of_keystore() {
     for (store, password, key_password) in
         [(JKS, STORE, KEY), (PKCS12, STORE, None), (&one_file, None, KEY), (one_line.as_bytes(), None, KEY)]
     {
-        let found = Identity::from_store(store, password, key_password).unwrap();
+        let found = first_key(store, password, key_password).unwrap();
         assert_eq!(found.chain, pem.chain);
         assert_eq!(found.key.secret_der(), pem.key.secret_der());
         crate::tls::cryptography().key_provider.load_private_key(found.key).unwrap();
@@ -71,7 +71,7 @@ fn a_password_that_is_wrong_or_missing_is_told_with_its_setting() {
         (CERTIFICATE, None, None, StoreError::NoKey),
         (b"hello", None, None, StoreError::Unknown),
     ] {
-        assert_eq!(Identity::from_store(store, password, key_password).unwrap_err(), expected);
+        assert_eq!(first_key(store, password, key_password).unwrap_err(), expected);
     }
     let of_trust = StoreError::WrongPassword("ssl.truststore.password");
     assert_eq!(trusted(include_bytes!("../../../tests/fixtures/tls/t.jks"), wrong), Err(of_trust.clone()));
@@ -81,10 +81,10 @@ fn a_password_that_is_wrong_or_missing_is_told_with_its_setting() {
 #[test]
 fn empty_password_may_be_set_or_omitted() {
     for store in [generated!("empty-password.p12"), generated!("empty-password.pem")] {
-        let [omitted, set] = [None, Some("")].map(|password| Identity::from_store(store, password, password).unwrap());
+        let [omitted, set] = [None, Some("")].map(|password| first_key(store, password, password).unwrap());
         assert_eq!((omitted.chain, omitted.key), (set.chain, set.key));
     }
-    assert_eq!(Identity::from_store(PKCS12, None, None).unwrap_err(), StoreError::NoPassword("ssl.keystore.password"));
+    assert_eq!(first_key(PKCS12, None, None).unwrap_err(), StoreError::NoPassword("ssl.keystore.password"));
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn a_store_that_is_cut_off_anywhere_is_refused() {
         for len in 0..store.len() - 1 {
             // The rest of a text may be a whole certificate.
             let _ = trusted(&store[..len], None);
-            assert!(Identity::from_store(&store[..len], STORE, KEY).is_err(), "{len}");
+            assert!(first_key(&store[..len], STORE, KEY).is_err(), "{len}");
         }
     }
 }

@@ -55,7 +55,7 @@ fn inline(mut properties: Properties, read: impl Fn(&str) -> Result<Vec<u8>, Str
     if let Some(path) = take(&mut properties, KEYSTORE) {
         let key_password = take(&mut properties, KEY_PASSWORD);
         let bytes = read(&path).map_err(|error| failed(KEYSTORE, &path, &error))?;
-        let identities = Identity::all_from_store(&bytes, password.as_deref(), key_password.as_deref())
+        let identities = Identity::from_store(&bytes, password.as_deref(), key_password.as_deref())
             .map_err(|error| failed(KEYSTORE, &path, &error))?;
         let [identity] = identities.as_slice() else {
             let error =

@@ -7,8 +7,8 @@ const GROUPS: &str = "group.state.max.bytes";
 
 fn on(memory_mib: u64, settings: &[(&str, &str)]) -> Config {
     let overrides = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    let sources = ConfigSources { overrides, ..ConfigSources::default() };
-    Config::load_for_memory(&sources, Some(memory_mib * MIB)).unwrap().config
+    let sources = ConfigSources { overrides, memory_bytes: Some(memory_mib * MIB), ..ConfigSources::default() };
+    Config::load(&sources).unwrap().config
 }
 
 #[test]

@@ -253,7 +253,7 @@ fn the_stronger_source_wins() {
         overrides: vec![("queued.max.requests".into(), "3".into()), ("log.dirs".into(), "/override".into())],
         data_dir: Some("/data".into()),
         listen: vec!["127.0.0.1:0".into(), "OTHER://localhost:1".into()],
-        add_scram: Vec::new(),
+        ..ConfigSources::default()
     });
     let value = |key: &str| read.values.get(key).map(|given| given.value.as_str());
     assert_eq!(value("num.partitions"), Some("1"));

@@ -3,6 +3,10 @@
 use super::super::Hash;
 use super::*;
 
+fn parse(text: &str) -> Result<ScramUser, String> {
+    super::parse(text).map(|(user, _)| user)
+}
+
 #[test]
 fn kafkas_examples_are_read() {
     let user = parse("SCRAM-SHA-256=[name=alice,password=\"alice-secret\"]").unwrap();
