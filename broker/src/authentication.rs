@@ -43,12 +43,11 @@ use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::config::sasl::{Accepted, TokenRules, kerberos};
+use jackdaw_broker_core::config::sasl::{Accepted, TokenRules};
 use jackdaw_broker_core::metadata::access::Access;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_security::Principal;
-use jackdaw_security::sasl::Mechanism;
-use jackdaw_security::sasl::kerberos::{GSSAPI, Service};
+use jackdaw_security::sasl::kerberos::Service;
 use jackdaw_security::sasl::plain::Passwords;
 use jackdaw_security::sasl::scram::users::ScramUser;
 use parking_lot::Mutex;
@@ -95,7 +94,6 @@ pub struct Authentication {
 /// What one listener accepts.
 pub struct Door {
     ways: Vec<EnabledMechanism>,
-    kerberos: Option<Arc<Service>>,
 }
 
 /// One mechanism of a listener.
@@ -127,11 +125,11 @@ impl Authentication {
             };
             EnabledMechanism { passwords: Passwords::new(&accepted.users), accepted: accepted.clone(), keys }
         };
-        let doors = config.sasl.listeners.iter().map(|(name, ways)| {
-            // Loading the configuration has reported any error.
-            let kerberos = kerberos::service(&config.values, name).unwrap_or_default().map(Arc::new);
-            (name.clone(), Arc::new(Door { ways: ways.iter().map(&mut way).collect(), kerberos }))
-        });
+        let doors = config
+            .sasl
+            .listeners
+            .iter()
+            .map(|(name, ways)| (name.clone(), Arc::new(Door { ways: ways.iter().map(&mut way).collect() })));
         let doors = doors.collect();
         let mut first = Access::default();
         for record in scram_users::first(&Access::default(), &config.sasl.first_users) {
@@ -167,7 +165,7 @@ impl Authentication {
 
     /// Checks the library and the keytab of a listener with GSSAPI.
     pub(crate) fn check_kerberos(&self, listener: &str) -> Result<(), String> {
-        let Some(service) = self.doors.get(listener).and_then(|door| door.kerberos.as_ref()) else { return Ok(()) };
+        let Some(service) = self.doors.get(listener).and_then(|door| door.kerberos()) else { return Ok(()) };
         spawn::in_place(|| jackdaw_kerberos::server::check(&service.keytab))
     }
 
@@ -244,19 +242,16 @@ impl Door {
 
     /// The names of all mechanisms of this listener.
     fn names(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.kerberos.iter().map(|_| GSSAPI).chain(self.mechanisms().map(Mechanism::name))
+        self.ways.iter().map(|way| way.accepted.mechanism.name())
     }
 
     /// `connections.max.reauth.ms` of a mechanism.
     fn session_ms(&self, mechanism: &str) -> Option<u64> {
-        match mechanism {
-            GSSAPI => self.kerberos.as_ref()?.session_ms,
-            other => self.ways[self.way(other)?].accepted.session_ms,
-        }
+        self.ways[self.way(mechanism)?].accepted.session_ms
     }
 
-    /// The mechanisms of this listener, except for GSSAPI.
-    pub fn mechanisms(&self) -> impl Iterator<Item = Mechanism> + '_ {
-        self.ways.iter().map(|way| way.accepted.mechanism)
+    /// The Kerberos settings, if GSSAPI is enabled.
+    fn kerberos(&self) -> Option<&Arc<Service>> {
+        self.ways.iter().find_map(|way| way.accepted.kerberos.as_ref())
     }
 }

@@ -20,10 +20,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::limits;
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::messages::Request;
+use jackdaw_security::client::Login;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
@@ -61,7 +61,7 @@ pub struct PeerConfig {
     /// The upper limit of the reconnect backoff.
     pub max_backoff: Duration,
     /// This node's SASL credentials; `None` if the listener needs no authentication.
-    pub login: Option<NodeLogin>,
+    pub login: Option<Login>,
     /// The TLS client settings; `None` if the listener has no TLS.
     pub tls: Option<Arc<Dial>>,
     /// The node that the peer must be, if it is known. A connection fails if the host name resolves to another node.

@@ -6,7 +6,7 @@ use crate::sasl::Mechanism;
 use crate::sasl::client::Credentials;
 use crate::sasl::client_credentials::TokenEndpoint;
 use crate::sasl::jaas::{self, Entry};
-use crate::sasl::kerberos::{self, GSSAPI};
+use crate::sasl::kerberos;
 use crate::sasl::oauth::redacted_url;
 use crate::tls::{Dialer, Settings, TlsError};
 
@@ -31,8 +31,10 @@ pub enum Login {
     With(Credentials),
     /// The token that stands in this file when a connection is made.
     TokenFile(String),
-    /// A token from an OAuth server, or a ticket from a Kerberos KDC.
-    ClientCredentials(TokenEndpoint),
+    /// A token from an OAuth server, or an unsigned one.
+    OAuth(TokenEndpoint),
+    /// A ticket from a Kerberos KDC.
+    Kerberos(kerberos::Client),
 }
 
 /// Why properties say no way in. It repeats no secret.
@@ -94,7 +96,7 @@ fn unusable(name: &'static str, value: &str, reason: &str) -> NoEntrance {
 
 fn login(properties: &Properties) -> Result<Login, NoEntrance> {
     if let Some(client) = kerberos_client(properties)? {
-        return Ok(Login::ClientCredentials(TokenEndpoint::of_kerberos(client)));
+        return Ok(Login::Kerberos(client));
     }
     let name = given(properties, MECHANISM).unwrap_or_default();
     let mechanism = Mechanism::from_name(name).ok_or_else(|| {
@@ -131,7 +133,7 @@ fn modules(properties: &Properties) -> Result<Vec<Entry>, NoEntrance> {
 pub fn kerberos_client(properties: &Properties) -> Result<Option<kerberos::Client>, NoEntrance> {
     let has_sasl = given(properties, PROTOCOL).is_some_and(|name| name.to_ascii_uppercase().starts_with("SASL_"));
     let mechanism = given(properties, MECHANISM);
-    if !has_sasl || mechanism.is_some_and(|name| name != GSSAPI) {
+    if !has_sasl || mechanism.is_some_and(|name| name != Mechanism::Gssapi.name()) {
         return Ok(None);
     }
     let modules = modules(properties)?;
@@ -140,7 +142,9 @@ pub fn kerberos_client(properties: &Properties) -> Result<Option<kerberos::Clien
         module => kerberos::Client::new(|name| given(properties, name), module),
     };
     let others = "; without Kerberos, set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER";
-    client.map(Some).map_err(|reason| unusable(MECHANISM, GSSAPI, &(reason + mechanism.map_or(others, |_| ""))))
+    client
+        .map(Some)
+        .map_err(|reason| unusable(MECHANISM, Mechanism::Gssapi.name(), &(reason + mechanism.map_or(others, |_| ""))))
 }
 
 fn bearer_login(properties: &Properties) -> Result<Login, NoEntrance> {
@@ -150,7 +154,7 @@ fn bearer_login(properties: &Properties) -> Result<Login, NoEntrance> {
     }
     let modules = modules(properties)?;
     let endpoint = TokenEndpoint::new(url, |name| given(properties, name), modules.first());
-    endpoint.map(Login::ClientCredentials).map_err(|reason| unusable(TOKEN_URL, &redacted_url(url), &reason))
+    endpoint.map(Login::OAuth).map_err(|reason| unusable(TOKEN_URL, &redacted_url(url), &reason))
 }
 
 /// The path of `file:/path` or `file:///path`.

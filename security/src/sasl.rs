@@ -25,12 +25,13 @@ pub enum Mechanism {
     ScramSha256,
     ScramSha512,
     OAuthBearer,
+    Gssapi,
 }
 
 impl Mechanism {
-    /// All that are served, except for GSSAPI, which has its own types.
+    /// All that are supported.
     pub const ALL: &[Mechanism] =
-        &[Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::OAuthBearer];
+        &[Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::OAuthBearer, Mechanism::Gssapi];
 
     /// Its registered name, which clients send.
     pub fn name(self) -> &'static str {
@@ -39,6 +40,7 @@ impl Mechanism {
             Mechanism::ScramSha256 => "SCRAM-SHA-256",
             Mechanism::ScramSha512 => "SCRAM-SHA-512",
             Mechanism::OAuthBearer => "OAUTHBEARER",
+            Mechanism::Gssapi => "GSSAPI",
         }
     }
 
@@ -53,6 +55,7 @@ impl Mechanism {
             Mechanism::Plain => "PlainLoginModule",
             Mechanism::ScramSha256 | Mechanism::ScramSha512 => "ScramLoginModule",
             Mechanism::OAuthBearer => "OAuthBearerLoginModule",
+            Mechanism::Gssapi => kerberos::LOGIN_MODULE,
         }
     }
 
@@ -61,7 +64,7 @@ impl Mechanism {
         match self {
             Mechanism::ScramSha256 => Some(scram::Hash::Sha256),
             Mechanism::ScramSha512 => Some(scram::Hash::Sha512),
-            Mechanism::Plain | Mechanism::OAuthBearer => None,
+            Mechanism::Plain | Mechanism::OAuthBearer | Mechanism::Gssapi => None,
         }
     }
 }

@@ -12,7 +12,8 @@
 
 use std::collections::BTreeMap;
 
-use jackdaw_broker_core::config::sasl::{NodeLogin, Sasl};
+use jackdaw_broker_core::config::sasl::Sasl;
+use jackdaw_security::client::Login;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::scram::{Credential, random_bytes};
@@ -57,7 +58,7 @@ fn key_of(credentials: &Credentials) -> Option<(String, Mechanism)> {
 impl BootstrapUsers {
     pub(super) fn new(sasl: &Sasl) -> BootstrapUsers {
         let own = match &sasl.to_controllers {
-            Some(NodeLogin::With(own)) => Some(own),
+            Some(Login::With(own)) => Some(own),
             _ => None,
         };
         let mut users = BTreeMap::new();

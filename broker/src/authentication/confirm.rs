@@ -10,10 +10,10 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::config::quorum::host_and_port;
-use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::metadata::access::{Access, ScramCredential};
 use jackdaw_protocol::backoff::Backoff;
 use jackdaw_protocol::extensions::{QUORUM_KEY, QUORUM_WHO};
+use jackdaw_security::client::Login;
 use jackdaw_security::sasl::Mechanism;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -100,7 +100,7 @@ pub(crate) async fn run(authentication: &Authentication, config: &Config, tls: &
 
 async fn confirm_at(address: &str, authentication: &Authentication, config: &Config, tls: &Tls, note_empty: impl Fn()) {
     let Some((host, port)) = host_and_port(address) else { return };
-    let peer = |login: Option<NodeLogin>| {
+    let peer = |login: Option<Login>| {
         let usual = PeerConfig::new(format!("node-{}", config.node_id));
         Peer::new(host, port, PeerConfig { login, tls: tls.to_controllers(), ..usual })
     };
@@ -124,7 +124,7 @@ async fn confirm_at(address: &str, authentication: &Authentication, config: &Con
         // A controller without metadata can confirm only a node's user, and would log every other attempt as a failure.
         let has_metadata = matches!(metadata, Metadata::Present(_));
         for (credentials, _) in unconfirmed.into_iter().filter(|(_, is_wanted)| has_metadata || *is_wanted) {
-            let attempt = peer(Some(NodeLogin::With(credentials.clone())));
+            let attempt = peer(Some(Login::With(credentials.clone())));
             if attempt.connect(TIMEOUT).await.is_ok() {
                 users.confirm(&credentials);
             }

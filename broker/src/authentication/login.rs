@@ -9,7 +9,6 @@ use jackdaw_broker_core::limits;
 use jackdaw_kerberos::server as kerberos;
 use jackdaw_security::Principal;
 use jackdaw_security::sasl::jwt::{self, Invalid};
-use jackdaw_security::sasl::kerberos::GSSAPI;
 use jackdaw_security::sasl::scram::server::{Challenged, Hello};
 use jackdaw_security::sasl::scram::{Hash, fresh_nonce};
 use jackdaw_security::sasl::{Mechanism, Refusal, oauth};
@@ -145,11 +144,6 @@ impl Login {
         self.door.names()
     }
 
-    /// The enabled mechanisms, except for GSSAPI.
-    pub fn mechanisms(&self) -> impl Iterator<Item = Mechanism> + '_ {
-        self.door.mechanisms()
-    }
-
     /// Whether any request may come now.
     pub fn is_open(&self, coarse_ms: u64) -> bool {
         coarse_ms < self.open_until_ms.load(Ordering::Relaxed)
@@ -184,7 +178,7 @@ impl Login {
 
     /// Whether this frame is a token without a request around it. Clients of Kafka 0.9 begin GSSAPI so, without a handshake.
     pub(crate) fn detect_raw_token(&self, frame: &[u8]) -> bool {
-        if self.door.kerberos.is_some() && frame.first() == Some(&GSS_TAG) {
+        if frame.first() == Some(&GSS_TAG) && self.door.kerberos().is_some() {
             let mut progress = self.progress.lock();
             if matches!(progress.state, State::Idle) && progress.before.is_none() {
                 progress.state = State::AwaitsTicket;
@@ -201,7 +195,7 @@ impl Login {
 
     /// Verifies that token on another thread, because it needs the keytab and the replay cache. [`Login::take`] uses the result.
     pub(crate) async fn verify_ticket(&self, token: Bytes) {
-        let Some(service) = self.door.kerberos.clone() else { return };
+        let Some(service) = self.door.kerberos().cloned() else { return };
         let result = tokio::time::timeout(limits::LOGIN, kerberos::accept(service, token)).await;
         let timed_out =
             |_| Err("the verification timed out: check the disks of the keytab and the replay cache".to_owned());
@@ -244,7 +238,7 @@ impl Login {
         {
             return Err(NotBegun::State);
         }
-        if self.door.names().all(|name| name != mechanism) {
+        let Some(way) = self.door.way(mechanism) else {
             let shown: String = mechanism.chars().take(40).collect();
             Login::bar(
                 &mut progress,
@@ -252,13 +246,14 @@ impl Login {
                 format!("the client requested {shown:?}: see sasl.enabled.mechanisms"),
             );
             return Err(NotBegun::Mechanism);
-        }
+        };
         progress.is_raw = is_raw;
         progress.state = match progress.before {
             Some((before, _)) if before != mechanism => State::OtherMechanism(format!(
                 "SASL mechanism '{mechanism}' requested by client is not supported for re-authentication of mechanism '{before}'"
             )),
-            _ => self.door.way(mechanism).map_or(State::AwaitsTicket, State::Begun),
+            _ if mechanism == Mechanism::Gssapi.name() => State::AwaitsTicket,
+            _ => State::Begun(way),
         };
         Ok(())
     }
@@ -284,7 +279,7 @@ impl Login {
             }
             State::AwaitsTicket => Err(Refusal::silent("the Kerberos ticket was not verified")),
             State::Verified(result) => {
-                progress.before.get_or_insert((GSSAPI, 0));
+                progress.before.get_or_insert((Mechanism::Gssapi.name(), 0));
                 kerberos_step(result)
             }
             State::Negotiating(exchange) => kerberos_step(exchange.step(token)),
@@ -380,7 +375,7 @@ fn claimed_user(mechanism: Mechanism, token: &[u8]) -> Option<String> {
             Some(shown(&String::from_utf8_lossy(user)))
         }
         Mechanism::ScramSha256 | Mechanism::ScramSha512 => Hello::parse(token).ok().map(|hello| shown(&hello.name)),
-        Mechanism::OAuthBearer => None,
+        Mechanism::OAuthBearer | Mechanism::Gssapi => None,
     }
 }
 

@@ -4,8 +4,8 @@
 //! registration, but keeps a connection to the active controller.
 
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::metadata::image::Image;
+use jackdaw_security::client::Login;
 use jackdaw_security::sasl::Mechanism;
 use jackdaw_security::sasl::client::Credentials;
 
@@ -22,7 +22,7 @@ fn value(user: &str, mechanism: Mechanism) -> String {
 pub(crate) fn registered(config: &Config) -> impl Iterator<Item = (String, String)> {
     let logins = KEYS.into_iter().zip([&config.sasl.to_brokers, &config.sasl.to_controllers]);
     logins.filter_map(|(key, login)| match login {
-        Some(NodeLogin::With(Credentials::Password { mechanism, name, is_token: false, .. })) => {
+        Some(Login::With(Credentials::Password { mechanism, name, is_token: false, .. })) => {
             mechanism.hash().map(|_| (key.to_owned(), value(name, *mechanism)))
         }
         _ => None,

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jackdaw_broker_core::config::read_named_file;
-use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_broker_core::limits;
 use jackdaw_oauth::sasl::{self, NewConnection, SaslError, Transport};
 use jackdaw_protocol::login::Ask;
@@ -40,17 +39,8 @@ impl Transport for InUse<'_> {
 }
 
 /// Authenticates, and returns the delay before the re-authentication; `None` if the session does not expire.
-async fn authenticate(
-    transport: &mut impl Transport,
-    host: &str,
-    login: &NodeLogin,
-) -> Result<Option<Duration>, String> {
-    let login = match login {
-        NodeLogin::ClientCredentials(endpoint) => Login::ClientCredentials(endpoint.clone()),
-        local => Login::With(local.credentials()?),
-    };
-    let delay =
-        sasl::authenticate(transport, host, &login, read_named_file).await.map_err(|error| error.to_string())?;
+async fn authenticate(transport: &mut impl Transport, host: &str, login: &Login) -> Result<Option<Duration>, String> {
+    let delay = sasl::authenticate(transport, host, login, read_named_file).await.map_err(|error| error.to_string())?;
     Ok(delay.map(|delay| delay.max(MIN_INTERVAL)))
 }
 
@@ -58,14 +48,14 @@ async fn authenticate(
 pub(crate) async fn first<S: AsyncRead + AsyncWrite + Send + Unpin>(
     stream: &mut S,
     host: &str,
-    login: &NodeLogin,
+    login: &Login,
     client_id: &str,
 ) -> Result<Option<Duration>, String> {
     authenticate(&mut NewConnection::new(stream, client_id, limits::LOGIN_BYTES), host, login).await
 }
 
 /// Re-authenticates before each session expires, until the connection ends.
-pub(crate) async fn renew(link: Weak<Link>, host: String, login: NodeLogin, mut delay: Duration) {
+pub(crate) async fn renew(link: Weak<Link>, host: String, login: Login, mut delay: Duration) {
     loop {
         tokio::time::sleep(delay).await;
         let Some(link) = link.upgrade().filter(|link| link.is_open()) else { return };

@@ -178,7 +178,7 @@ async fn connection_attempt_outlives_its_call_and_serves_the_next_one() {
     let port = listener.local_addr().unwrap().port();
     let (name, password) = ("node".to_owned(), "geheim".into());
     let login = Credentials::Password { mechanism: Mechanism::Plain, name, password, is_token: false };
-    let peer = Peer::new("127.0.0.1", port, PeerConfig { login: Some(NodeLogin::With(login)), ..config() });
+    let peer = Peer::new("127.0.0.1", port, PeerConfig { login: Some(Login::With(login)), ..config() });
     let (given_up, when_given_up) = tokio::sync::oneshot::channel();
     let server = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();

@@ -19,7 +19,7 @@ use jackdaw_protocol::frame::{self, Frame, FrameError, Next, Splitter};
 use jackdaw_protocol::messages::{
     FetchRequest, FindCoordinatorRequest, MetadataRequest, OffsetCommitRequest, ProduceRequest, Request,
 };
-use jackdaw_security::sasl::kerberos::GSSAPI;
+use jackdaw_security::sasl::Mechanism;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -440,7 +440,7 @@ impl Connection {
         // A rejected client gets no response, because raw tokens cannot carry an error.
         if let Ok(answer) = login.take(token, &self.broker.authentication, &self.info.authenticated) {
             // In GSSAPI the client sends the last token, which gets no response.
-            let is_over = login.has_been_open() && login.mechanism() == Some(GSSAPI);
+            let is_over = login.has_been_open() && login.mechanism() == Some(Mechanism::Gssapi.name());
             if !is_over {
                 self.answers.place().token(&answer.token);
             }

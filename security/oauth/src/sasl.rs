@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use jackdaw_protocol::login::{self, Ask, LoginError, Step};
 use jackdaw_security::client::Login;
 use jackdaw_security::sasl::client::{Credentials, Next};
-use jackdaw_security::sasl::kerberos::{self, GSSAPI};
+use jackdaw_security::sasl::{Mechanism, kerberos};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::tokens;
@@ -82,18 +82,19 @@ pub async fn authenticate(
     login: &Login,
     read: ReadFile,
 ) -> Result<Option<Duration>, SaslError> {
-    if let Login::ClientCredentials(endpoint) = login
-        && let Some(client) = endpoint.kerberos()
-    {
-        return Box::pin(with_kerberos(transport, host, client)).await;
-    }
-    let credentials = credentials(login, read).await.map_err(SaslError::Credentials)?;
+    let credentials = match login {
+        Login::Kerberos(client) => return Box::pin(with_kerberos(transport, host, client)).await,
+        Login::With(credentials) => Ok(credentials.clone()),
+        Login::TokenFile(path) => read_token(path, read),
+        Login::OAuth(endpoint) => tokens::token(endpoint, read).await.map(|token| endpoint.credentials(token)),
+    };
+    let credentials = credentials.map_err(SaslError::Credentials)?;
     let (mechanism, (mut state, first)) = (credentials.mechanism(), credentials.begin());
     let respond: Respond = Box::new(move |message| state.take(message).map(Next::message));
     // The server chooses SCRAM's iterations, which can take a second.
     let may_block = mechanism.hash().is_some();
     let result = exchange(transport, Begun { mechanism: mechanism.name(), first, respond, may_block }).await;
-    if let (Err(_), Login::ClientCredentials(endpoint)) = (&result, login) {
+    if let (Err(_), Login::OAuth(endpoint)) = (&result, login) {
         tokens::discard(endpoint);
     }
     result
@@ -106,23 +107,18 @@ async fn with_kerberos(
 ) -> Result<Option<Duration>, SaslError> {
     let (mut state, first) = jackdaw_kerberos::client::begin(client, host).await.map_err(SaslError::Credentials)?;
     let respond: Respond = Box::new(move |message| state.step(message));
-    let result = exchange(transport, Begun { mechanism: GSSAPI, first, respond, may_block: true }).await;
+    let result =
+        exchange(transport, Begun { mechanism: Mechanism::Gssapi.name(), first, respond, may_block: true }).await;
     if matches!(result, Err(SaslError::Exchange(LoginError::Refused { .. }))) {
         jackdaw_kerberos::client::note_rejection(client, host).await;
     }
     result
 }
 
-async fn credentials(login: &Login, read: ReadFile) -> Result<Credentials, String> {
-    match login {
-        Login::With(credentials) => Ok(credentials.clone()),
-        Login::TokenFile(path) => {
-            let token = read(path).and_then(|bytes| String::from_utf8(bytes).map_err(|error| error.to_string()));
-            let token = token.map_err(|error| format!("cannot read the token in {path}: {error}"))?;
-            Ok(Credentials::Bearer(token.trim().into()))
-        }
-        Login::ClientCredentials(endpoint) => Ok(endpoint.credentials(tokens::token(endpoint, read).await?)),
-    }
+fn read_token(path: &str, read: ReadFile) -> Result<Credentials, String> {
+    let token = read(path).and_then(|bytes| String::from_utf8(bytes).map_err(|error| error.to_string()));
+    let token = token.map_err(|error| format!("cannot read the token in {path}: {error}"))?;
+    Ok(Credentials::Bearer(token.trim().into()))
 }
 
 /// Takes the server's message, and returns the client's next one, if any.

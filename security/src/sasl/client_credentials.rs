@@ -9,7 +9,6 @@ use serde_json::Value;
 use super::Secret;
 use super::client::Credentials;
 use super::jaas::Entry;
-use super::kerberos;
 use super::unsigned_token::{self, UnsignedToken};
 use crate::text;
 
@@ -24,8 +23,8 @@ const MAX_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// The number of characters of an error response that are reported.
 const ERROR_CHARACTERS: usize = 300;
 
-/// An OAuth server's token endpoint, and this client's credentials for it. With GSSAPI it stands for the KDC, and with
-/// unsigned tokens for the client itself; its URL is then empty.
+/// An OAuth server's token endpoint, and this client's credentials for it. With unsigned tokens it stands for the client
+/// itself, and its URL is empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenEndpoint {
     url: Secret,
@@ -33,15 +32,7 @@ pub struct TokenEndpoint {
     form: String,
     tls: BTreeMap<String, Secret>,
     extensions: BTreeMap<String, Secret>,
-    issuer: Issuer,
-}
-
-/// What issues a client's tokens or tickets.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Issuer {
-    Server,
-    Kdc(Box<kerberos::Client>),
-    Client(Box<UnsignedToken>),
+    unsigned_token: Option<Box<UnsignedToken>>,
 }
 
 impl TokenEndpoint {
@@ -57,8 +48,12 @@ impl TokenEndpoint {
     ) -> Result<TokenEndpoint, String> {
         if let Some(module) = module.filter(|module| url.is_empty() && UnsignedToken::is_configured(module)) {
             return Ok(TokenEndpoint {
+                url: Secret::default(),
+                authorization: Secret::default(),
+                form: String::new(),
+                tls: BTreeMap::new(),
                 extensions: extensions(module, unsigned_token::EXTENSION_PREFIX)?,
-                ..TokenEndpoint::without_server(Issuer::Client(Box::new(UnsignedToken::new(module)?)))
+                unsigned_token: Some(Box::new(UnsignedToken::new(module)?)),
             });
         }
         if !url.starts_with("http://") && !url.starts_with("https://") {
@@ -85,34 +80,13 @@ impl TokenEndpoint {
             form: format!("grant_type=client_credentials{scope}"),
             tls,
             extensions: module.map(|module| extensions(module, "extension_")).transpose()?.unwrap_or_default(),
-            issuer: Issuer::Server,
+            unsigned_token: None,
         })
-    }
-
-    /// The endpoint of a client that gets Kerberos tickets instead of tokens.
-    pub fn of_kerberos(client: kerberos::Client) -> TokenEndpoint {
-        TokenEndpoint::without_server(Issuer::Kdc(Box::new(client)))
-    }
-
-    fn without_server(issuer: Issuer) -> TokenEndpoint {
-        TokenEndpoint {
-            url: Secret::default(),
-            authorization: Secret::default(),
-            form: String::new(),
-            tls: BTreeMap::new(),
-            extensions: BTreeMap::new(),
-            issuer,
-        }
-    }
-
-    /// The Kerberos settings, if the mechanism is GSSAPI.
-    pub fn kerberos(&self) -> Option<&kerberos::Client> {
-        if let Issuer::Kdc(client) = &self.issuer { Some(client) } else { None }
     }
 
     /// The contents of the tokens, if the client issues them itself.
     pub fn unsigned_token(&self) -> Option<&UnsignedToken> {
-        if let Issuer::Client(token) = &self.issuer { Some(token) } else { None }
+        self.unsigned_token.as_deref()
     }
 
     /// What a client authenticates with, given a token of this endpoint.

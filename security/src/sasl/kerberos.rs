@@ -1,8 +1,5 @@
 //! The settings of SASL GSSAPI: the options of `Krb5LoginModule`, and `sasl.kerberos.*`. The crate `jackdaw-kerberos` has the
 //! exchange.
-//!
-//! [`Mechanism`](super::Mechanism) and [`Login`](crate::client::Login) are released and exhaustive, so GSSAPI is not among their
-//! variants. A [`Client`] travels in a [`TokenEndpoint`](super::client_credentials::TokenEndpoint) instead.
 
 pub mod rules;
 
@@ -13,7 +10,6 @@ use super::jaas::Entry;
 use super::jaas::file::system_properties;
 use rules::Rules;
 
-pub const GSSAPI: &str = "GSSAPI";
 pub const LOGIN_MODULE: &str = "Krb5LoginModule";
 pub const SERVICE_NAME: &str = "sasl.kerberos.service.name";
 /// The setting with the keytabs that a mirror may use.
@@ -28,12 +24,10 @@ pub struct Keytab {
 }
 
 /// GSSAPI on one listener.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Service {
     pub keytab: Keytab,
     pub rules: Rules,
-    /// `connections.max.reauth.ms`. As in Kafka, a session may outlast its ticket.
-    pub session_ms: Option<u64>,
 }
 
 /// Where a client's tickets come from.

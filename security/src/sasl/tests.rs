@@ -5,7 +5,7 @@ fn mechanisms_are_known_by_their_exact_names() {
     for mechanism in Mechanism::ALL {
         assert_eq!(Mechanism::from_name(mechanism.name()), Some(*mechanism));
     }
-    for name in ["", "plain", "GSSAPI", "SCRAM-SHA-1", "PLAIN "] {
+    for name in ["", "plain", "KERBEROS", "SCRAM-SHA-1", "PLAIN "] {
         assert_eq!(Mechanism::from_name(name), None);
     }
 }

@@ -108,7 +108,7 @@ fn with_jaas_file(mut properties: BTreeMap<String, String>) -> Result<BTreeMap<S
     let get = |key: &str| properties.get(key).map_or("", |value| value.trim());
     let env = environment();
     let module = match get("sasl.mechanism") {
-        "" | kerberos::GSSAPI => Some(kerberos::LOGIN_MODULE),
+        "" => Some(Mechanism::Gssapi.login_module()),
         name => Mechanism::from_name(name).map(Mechanism::login_module),
     };
     if get("security.protocol").to_ascii_uppercase().starts_with("SASL_")

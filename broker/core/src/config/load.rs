@@ -80,7 +80,6 @@ impl Config {
         errors.extend(super::schemas::Endpoint::read(&values, &listeners.clients, &listeners.controllers).err());
         quorum::check(&values, &listeners, &mut errors, &mut warnings);
         let jaas_file = jaas_path.map(|path| JaasFile::load(&path, &sources.env, sources::read_named_file));
-        sasl::kerberos::copy_jaas_file(&mut values, jaas_file.as_ref(), &listeners, &mut errors);
         let mut sasl = sasl::read(&values, jaas_file.as_ref(), &listeners, &mut errors, &mut warnings);
         sasl::add_users_of_image(&mut sasl, scram_users);
         sasl::add_first_users(&mut sasl, &sources.add_scram, &mut errors);

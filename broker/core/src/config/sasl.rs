@@ -1,6 +1,6 @@
 //! SASL: what the listeners accept, and how this node logs in at others.
 
-pub mod kerberos;
+mod kerberos;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::client_credentials::TokenEndpoint;
 use jackdaw_security::sasl::jaas::file::JaasFile;
 use jackdaw_security::sasl::jaas::{self, Entry};
-use jackdaw_security::sasl::kerberos::{ALLOWED_KEYTABS, GSSAPI};
+use jackdaw_security::sasl::kerberos::{ALLOWED_KEYTABS, Service};
 pub use jackdaw_security::sasl::oauth::redacted_url;
 use jackdaw_security::sasl::scram::users::{self, ScramUser};
 use jackdaw_security::sasl::unsigned_token::UnsignedToken;
@@ -48,14 +48,16 @@ const CUSTOM_MODULE: &str = "names a custom login module, which Jackdaw cannot l
 /// All of it. It holds passwords, and prints none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sasl {
-    /// What each listener accepts that speaks SASL, by its name. GSSAPI is not listed.
+    /// What each listener accepts that speaks SASL, by its name, in the order of the SaslHandshake response.
     pub listeners: BTreeMap<Arc<str>, Vec<Accepted>>,
     /// How this node logs in at other brokers; none where their listener does not speak SASL.
-    pub to_brokers: Option<NodeLogin>,
+    pub to_brokers: Option<Login>,
     /// The same at controllers.
-    pub to_controllers: Option<NodeLogin>,
+    pub to_controllers: Option<Login>,
     /// Users by SCRAM that a cluster without any is to have (`--add-scram`).
     pub first_users: Vec<ScramUser>,
+    /// The passwords of those that were given with one, by mechanism and name.
+    first_passwords: BTreeMap<(Mechanism, String), Secret>,
     pub delegation_tokens: DelegationTokens,
     /// The longest request before a login.
     pub max_receive_size: usize,
@@ -92,8 +94,8 @@ impl Sasl {
     /// What a client needs to authenticate as one of [`Sasl::first_users`]. None if the user was given with a salted password, or
     /// if no listener accepts its mechanism.
     pub fn first_credentials(&self, user: &ScramUser) -> Option<Credentials> {
-        let mut accepted = self.listeners.values().flatten().filter(|accepted| accepted.mechanism == user.mechanism);
-        let password = accepted.find_map(|accepted| accepted.users.get(&user.name))?.clone();
+        self.listeners.values().flatten().find(|accepted| accepted.mechanism == user.mechanism)?;
+        let password = self.first_passwords.get(&(user.mechanism, user.name.clone()))?.clone();
         Some(Credentials::Password { mechanism: user.mechanism, name: user.name.clone(), password, is_token: false })
     }
 }
@@ -104,11 +106,12 @@ pub struct Accepted {
     pub mechanism: Mechanism,
     /// `connections.max.reauth.ms`: after this time a client has to log in again; none lets it stay.
     pub session_ms: Option<u64>,
-    /// Users with their passwords: for PLAIN those of `sasl.jaas.config`, for SCRAM those of `--add-scram` that were given with
-    /// one. SCRAM does not authenticate against these: see [`Sasl::first_credentials`].
+    /// For PLAIN, the users of `sasl.jaas.config` with their passwords.
     pub users: BTreeMap<String, Secret>,
     /// What tokens of OAUTHBEARER must say.
     pub tokens: Option<TokenRules>,
+    /// For GSSAPI, the keytab and the rules that name a user. As in Kafka, a session may outlast its ticket.
+    pub kerberos: Option<Arc<Service>>,
 }
 
 /// Which tokens are taken.
@@ -130,42 +133,6 @@ pub enum KeySource {
         url: String,
         tls: BTreeMap<String, Secret>,
     },
-}
-
-/// How this node logs in.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NodeLogin {
-    With(Credentials),
-    /// With the token that stands in this file when the connection is made.
-    TokenFile(PathBuf),
-    /// With a token from an OAuth server, which `jackdaw_oauth::token` requests, or with a Kerberos ticket.
-    ClientCredentials(TokenEndpoint),
-}
-
-impl From<Login> for NodeLogin {
-    fn from(login: Login) -> NodeLogin {
-        match login {
-            Login::With(credentials) => NodeLogin::With(credentials),
-            Login::TokenFile(path) => NodeLogin::TokenFile(path.into()),
-            Login::ClientCredentials(endpoint) => NodeLogin::ClientCredentials(endpoint),
-        }
-    }
-}
-
-impl NodeLogin {
-    /// The current credentials, if they are available without a request to an OAuth server.
-    pub fn credentials(&self) -> Result<Credentials, String> {
-        match self {
-            Self::With(credentials) => Ok(credentials.clone()),
-            Self::TokenFile(path) => {
-                let read =
-                    super::read_file(path).and_then(|bytes| String::from_utf8(bytes).map_err(std::io::Error::other));
-                let token = read.map_err(|error| format!("cannot read the token in {}: {error}", path.display()))?;
-                Ok(Credentials::Bearer(token.trim().into()))
-            }
-            Self::ClientCredentials(_) => Err("the token must be requested from the OAuth server".to_owned()),
-        }
-    }
 }
 
 /// Delegation tokens (KIP-48).
@@ -203,14 +170,13 @@ pub(super) fn read(
 ) -> Sasl {
     let mut sasl = Sasl::from_values(values);
     for listener in listeners.clients.iter().chain(&listeners.controllers).filter(|own| own.protocol.has_sasl()) {
-        errors.extend(kerberos::service(values, &listener.name).err());
-        if kerberos::is_enabled(values, &listener.name) && values.given(MAX_RECEIVE_SIZE).is_none() {
-            sasl.max_receive_size = KERBEROS_RECEIVE_SIZE;
-        }
         match accepted(values, jaas_file, listener) {
             Ok(accepted) => {
                 if accepted.iter().any(|way| matches!(way.tokens, Some(TokenRules::Unsecured(_)))) {
                     warnings.push(unsecured(&listener.name));
+                }
+                if accepted.iter().any(|way| way.kerberos.is_some()) && values.given(MAX_RECEIVE_SIZE).is_none() {
+                    sasl.max_receive_size = KERBEROS_RECEIVE_SIZE;
                 }
                 sasl.listeners.insert(listener.name.clone(), accepted);
             }
@@ -256,9 +222,7 @@ pub(super) fn add_users_of_image(sasl: &mut Sasl, users: Vec<Credentials>) {
 
 fn add_first_user(sasl: &mut Sasl, user: ScramUser, credentials: Option<Credentials>) {
     if let Some(Credentials::Password { mechanism, name, password, .. }) = credentials {
-        for accepted in sasl.listeners.values_mut().flatten().filter(|own| own.mechanism == mechanism) {
-            accepted.users.insert(name.clone(), password.clone());
-        }
+        sasl.first_passwords.insert((mechanism, name), password);
     }
     sasl.first_users.push(user);
 }
@@ -278,11 +242,7 @@ pub(super) fn add_first_users(sasl: &mut Sasl, texts: &[String], errors: &mut Ve
 
 /// The places where a setting of a listener's mechanism may stand, the narrowest first.
 fn places(listener: &str, mechanism: Mechanism, name: &str) -> [String; 3] {
-    places_of(listener, mechanism.name(), name)
-}
-
-fn places_of(listener: &str, mechanism: &str, name: &str) -> [String; 3] {
-    let (listener, mechanism) = (listener.to_ascii_lowercase(), mechanism.to_ascii_lowercase());
+    let (listener, mechanism) = (listener.to_ascii_lowercase(), mechanism.name().to_ascii_lowercase());
     [
         format!("listener.name.{listener}.{mechanism}.{name}"),
         format!("listener.name.{listener}.{name}"),
@@ -409,11 +369,10 @@ fn enabled<'a>(values: &'a Values, listener: &str) -> (String, Vec<&'a str>) {
 fn accepted(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &Listener) -> Result<Vec<Accepted>, ConfigError> {
     let (key, names) = enabled(values, &listener.name);
     let key = key.as_str();
-    let known = |name: &&str| Mechanism::from_name(name);
     let mut accepted: Vec<Accepted> = Vec::new();
-    for name in names.iter().filter(|name| **name != GSSAPI) {
-        let Some(mechanism) = known(name) else {
-            let served: Vec<_> = Mechanism::ALL.iter().map(|mechanism| mechanism.name()).chain([GSSAPI]).collect();
+    for name in &names {
+        let Some(mechanism) = Mechanism::from_name(name) else {
+            let served: Vec<_> = Mechanism::ALL.iter().map(|mechanism| mechanism.name()).collect();
             let message = format!(
                 "Listener {} enables {name} ({key}), which Jackdaw does not support: choose from {}.",
                 listener.name,
@@ -430,13 +389,15 @@ fn accepted(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &Listener) 
             format!("Listener {} uses SASL, but {key} is empty: set a mechanism, such as PLAIN.", listener.name);
         return Err(fault(values, key, message));
     }
+    // GSSAPI comes first, and the others keep their order.
+    accepted.sort_by_key(|way| way.mechanism != Mechanism::Gssapi);
     Ok(accepted)
 }
 
 fn accept(scope: &Scope<'_>) -> Result<Accepted, ConfigError> {
     let mechanism = scope.mechanism;
     let session_ms = u64::try_from(scope.long("connections.max.reauth.ms")).ok().filter(|ms| *ms > 0);
-    let mut accepted = Accepted { mechanism, session_ms, users: BTreeMap::new(), tokens: None };
+    let mut accepted = Accepted { mechanism, session_ms, users: BTreeMap::new(), tokens: None, kerberos: None };
     match mechanism {
         Mechanism::Plain => {
             let entry = scope.jaas()?.ok_or_else(|| scope.no_jaas("the users that may authenticate"))?;
@@ -444,6 +405,7 @@ fn accept(scope: &Scope<'_>) -> Result<Accepted, ConfigError> {
             accepted.users = entry.options.into_iter().filter_map(user).collect();
         }
         Mechanism::OAuthBearer => accepted.tokens = Some(token_rules(scope)?),
+        Mechanism::Gssapi => accepted.kerberos = Some(Arc::new(kerberos::service(scope)?)),
         // Their users are in the metadata.
         Mechanism::ScramSha256 | Mechanism::ScramSha512 => {}
     }
@@ -542,18 +504,8 @@ fn has_no_token(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &str) -
 }
 
 /// How this node logs in at the listener of that name at other nodes, by the mechanism that `key` names.
-fn node_login(
-    values: &Values,
-    jaas_file: NamedJaasFile<'_>,
-    listener: &str,
-    key: &str,
-) -> Result<NodeLogin, ConfigError> {
+fn node_login(values: &Values, jaas_file: NamedJaasFile<'_>, listener: &str, key: &str) -> Result<Login, ConfigError> {
     let name = values.effective(key).unwrap_or_default();
-    if name == GSSAPI {
-        return kerberos::client(values, listener, key)
-            .map(TokenEndpoint::of_kerberos)
-            .map(NodeLogin::ClientCredentials);
-    }
     let Some(mechanism) = Mechanism::from_name(name) else {
         let message = format!(
             "Listener {listener}, which connects the nodes, uses SASL, but {key}={name} is not a supported \
@@ -562,14 +514,17 @@ fn node_login(
         return Err(fault(values, key, message));
     };
     let scope = Scope { values, jaas_file, listener, mechanism };
+    if mechanism == Mechanism::Gssapi {
+        return kerberos::client(&scope, key).map(Login::Kerberos);
+    }
     if mechanism == Mechanism::OAuthBearer {
         let url = scope.text(TOKEN_URL).unwrap_or_default();
         if let Some(path) = file_of(url) {
-            return Ok(NodeLogin::TokenFile(path.into()));
+            return Ok(Login::TokenFile(path.into()));
         }
         let module = scope.jaas()?;
         let endpoint = TokenEndpoint::new(url, |name| scope.text(name), module.as_ref());
-        return endpoint.map(NodeLogin::ClientCredentials).map_err(|reason| {
+        return endpoint.map(Login::OAuth).map_err(|reason| {
             let (key, url) = (scope.key(TOKEN_URL), redacted_url(url));
             fault(
                 values,
@@ -580,7 +535,7 @@ fn node_login(
     }
     let credentials = scope.jaas()?.and_then(|module| credentials(mechanism, &module));
     credentials
-        .map(NodeLogin::With)
+        .map(Login::With)
         .ok_or_else(|| scope.no_jaas("the credentials with which this node authenticates to other nodes"))
 }
 

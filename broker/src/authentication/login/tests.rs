@@ -256,18 +256,15 @@ fn failures_of_one_kind_are_news_once_for_each_peer() {
 
 /// A controller that authenticates at the others as `node`, and whose `--add-scram` still has the passwords of its first startup.
 fn controller_without_metadata() -> Scene {
-    let mut config = jackdaw_broker_core::config::testing::config(&[
-        ("listeners", "SASL_PLAINTEXT://:1"),
-        ("sasl.enabled.mechanisms", "SCRAM-SHA-256"),
-    ]);
-    for name in ["node", "admin"] {
-        config.sasl.first_users.push(users::parse(&format!("SCRAM-SHA-256=[name={name},password=old]")).unwrap().0);
-        for accepted in config.sasl.listeners.values_mut().flatten() {
-            accepted.users.insert(name.to_owned(), "old".into());
-        }
-    }
+    let settings = [("listeners", "SASL_PLAINTEXT://:1"), ("sasl.enabled.mechanisms", "SCRAM-SHA-256")];
+    let sources = ConfigSources {
+        overrides: settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+        add_scram: ["node", "admin"].map(|name| format!("SCRAM-SHA-256=[name={name},password=old]")).into(),
+        ..ConfigSources::default()
+    };
+    let mut config = Config::load(&sources).unwrap().config;
     let own = user(Mechanism::ScramSha256, "node", "new");
-    config.sasl.to_controllers = Some(jackdaw_broker_core::config::sasl::NodeLogin::With(own));
+    config.sasl.to_controllers = Some(jackdaw_security::client::Login::With(own));
     let authentication = Authentication::new(&config, Arc::new(Clock::new()));
     authentication.set_metadata_state(MetadataState::Missing);
     Scene { authentication, access: Access::default(), version: 0 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::config::sasl::NodeLogin;
 use jackdaw_security::client::{Entrance, Login};
 
 use super::SourceError;
@@ -35,16 +34,14 @@ pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -
     let entrance = entrance.map_err(|error| SourceError::Settings(error.to_string()))?;
     let login = match entrance.login {
         None => None,
-        Some(Login::ClientCredentials(endpoint))
-            if endpoint.tls_options().any(|(name, _)| name.ends_with(".location")) =>
-        {
+        Some(Login::OAuth(endpoint)) if endpoint.tls_options().any(|(name, _)| name.ends_with(".location")) => {
             return Err(SourceError::Settings(
                 "an ssl option of sasl.jaas.config names a file, but a mirror reads no files on the brokers; give the \
                  store inline, in PEM, as the option ssl.truststore.certificates"
                     .to_owned(),
             ));
         }
-        Some(login @ (Login::With(_) | Login::ClientCredentials(_))) => Some(NodeLogin::from(login)),
+        Some(login @ (Login::With(_) | Login::OAuth(_) | Login::Kerberos(_))) => Some(login),
         Some(Login::TokenFile(_)) => {
             return Err(SourceError::Settings(
                 "sasl.oauthbearer.token.endpoint.url names a file, but a mirror reads no files on the brokers; \

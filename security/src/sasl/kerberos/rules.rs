@@ -9,7 +9,19 @@ const SYNTAX: &str =
 
 /// The first rule that matches determines the user.
 #[derive(Clone, Debug)]
-pub struct Rules(Vec<Rule>);
+pub struct Rules {
+    rules: Vec<Rule>,
+    text: String,
+}
+
+/// Compiled patterns cannot be compared.
+impl PartialEq for Rules {
+    fn eq(&self, other: &Rules) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Rules {}
 
 #[derive(Clone, Debug)]
 enum Rule {
@@ -39,7 +51,8 @@ impl Rules {
                 Err(why) => Err(format!("Invalid rule: {text} in {RULES}: {why}")),
             },
         };
-        text.split(',').map(str::trim).filter(|text| !text.is_empty()).map(rule).collect::<Result<_, _>>().map(Rules)
+        let rules = text.split(',').map(str::trim).filter(|text| !text.is_empty()).map(rule);
+        Ok(Rules { rules: rules.collect::<Result<_, _>>()?, text: text.to_owned() })
     }
 
     /// The user for `NAME@REALM` or `NAME/HOST@REALM`.
@@ -53,7 +66,7 @@ impl Rules {
         if components == "WELLKNOWN/ANONYMOUS" {
             return Err("anonymous Kerberos tickets are not accepted".to_owned());
         }
-        for rule in &self.0 {
+        for rule in &self.rules {
             let user = match rule {
                 Rule::Default => (default_realm == Some(realm)).then(|| parts[1].to_owned()),
                 // A later rule could give the client the principal of another, so none is tried after a failure.

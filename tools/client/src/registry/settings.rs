@@ -101,7 +101,8 @@ impl Endpoint {
                 let token = std::fs::read_to_string(path);
                 token.map_err(|error| format!("cannot read the token in {path}: {error}"))?.trim().into()
             }
-            Some(Login::ClientCredentials(endpoint)) => jackdaw_oauth::token(endpoint, read_file).await?,
+            Some(Login::OAuth(endpoint)) => jackdaw_oauth::token(endpoint, read_file).await?,
+            Some(Login::Kerberos(_)) => return Err("a Schema Registry does not accept Kerberos tickets".to_owned()),
         };
         Ok(Some(format!("Bearer {}", token.reveal())))
     }
@@ -154,7 +155,7 @@ fn login(properties: &Properties, kafka: Option<&Login>) -> Result<Option<Login>
             _ => return Err(format!("{USER_INFO} has no colon: write USER:PASSWORD")),
         },
         (BASIC_SOURCE, "SASL_INHERIT") | (BEARER_SOURCE, "SASL_OAUTHBEARER_INHERIT") => {
-            let usable = kafka.filter(|it| !matches!(it, Login::ClientCredentials(it) if it.kerberos().is_some()));
+            let usable = kafka.filter(|it| !matches!(it, Login::Kerberos(_)));
             let needed = "security.protocol=SASL_SSL or SASL_PLAINTEXT, with PLAIN, SCRAM or OAUTHBEARER";
             usable.cloned().ok_or_else(|| format!("{key}={source} needs {needed}"))?
         }
@@ -170,7 +171,7 @@ fn login(properties: &Properties, kafka: Option<&Login>) -> Result<Option<Login>
                     _ => None,
                 };
                 let endpoint = TokenEndpoint::new(required(ISSUER)?, setting, None);
-                Login::ClientCredentials(endpoint.map_err(|reason| format!("{ISSUER}: {reason}"))?)
+                Login::OAuth(endpoint.map_err(|reason| format!("{ISSUER}: {reason}"))?)
             }
         },
         // The value is not repeated, because credentials are easily put there by mistake.

@@ -140,7 +140,8 @@ pub(super) fn set_sasl(
         let enabled =
             defaults.values.list(if defaults.is_given(&own_mechanisms) { &own_mechanisms } else { MECHANISMS });
         let mechanisms = enabled.iter().filter_map(|name| Mechanism::from_name(name));
-        for mechanism in mechanisms.filter(|mechanism| *mechanism != Mechanism::OAuthBearer) {
+        for mechanism in mechanisms.filter(|mechanism| !matches!(mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi))
+        {
             if mechanism != Mechanism::Plain {
                 scram_users.extend(users.iter().map(|user| ((mechanism, user.name.clone()), user.password.clone())));
             }

@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use jackdaw_security::sasl::Mechanism;
 
 use super::*;
-use crate::config::sasl::NodeLogin;
 use crate::config::sources::host_name;
 use crate::config::{Config, ConfigErrors, ConfigSources, Loaded};
+use jackdaw_security::client::Login;
 
 /// The file system of a container of Jackdaw's image.
 struct Container(tempfile::TempDir);
@@ -414,7 +414,7 @@ fn bitnami_secured_nodes_get_stores_users_and_credentials() {
         assert_eq!((sasl.listeners["CONTROLLER"].len(), sasl.first_users.len()), (1, 6));
         let login = |name: &str, password: &str| {
             let (mechanism, name, password) = (Mechanism::Plain, name.to_owned(), password.into());
-            Some(NodeLogin::With(Credentials::Password { mechanism, name, password, is_token: false }))
+            Some(Login::With(Credentials::Password { mechanism, name, password, is_token: false }))
         };
         assert_eq!(sasl.to_brokers, login("interbroker_user", "of,the,broker"));
         assert_eq!(sasl.to_controllers, login("controller_user", "of the \"controller\""));

@@ -50,7 +50,7 @@ fn a_servers_file_says_who_may_come_and_as_whom_this_node_goes() {
     assert_eq!((accepted.mechanism, accepted.session_ms), (Mechanism::Plain, None));
     assert_eq!(accepted.users.keys().collect::<Vec<_>>(), ["admin", "alice"]);
     let (name, password) = ("admin".to_owned(), "geheim".into());
-    let login = NodeLogin::With(Credentials::Password { mechanism: Mechanism::Plain, name, password, is_token: false });
+    let login = Login::With(Credentials::Password { mechanism: Mechanism::Plain, name, password, is_token: false });
     assert_eq!((sasl.to_brokers, sasl.to_controllers), (Some(login.clone()), Some(login)));
 }
 
@@ -69,7 +69,10 @@ fn the_narrowest_place_wins() {
     assert_eq!(clients.iter().map(|way| way.session_ms).collect::<Vec<_>>(), [Some(1000), Some(2000)]);
     assert_eq!(clients[1].users.keys().collect::<Vec<_>>(), ["bob"]);
     assert_eq!(sasl.listeners["CONTROLLER"][0].users.len(), 2);
-    let mechanism = |login: Option<NodeLogin>| login.unwrap().credentials().unwrap().mechanism();
+    let mechanism = |login: Option<Login>| match login {
+        Some(Login::With(credentials)) => credentials.mechanism(),
+        other => panic!("{other:?}"),
+    };
     assert_eq!(mechanism(sasl.to_brokers), Mechanism::ScramSha512);
     assert_eq!(mechanism(sasl.to_controllers), Mechanism::Plain);
 }
@@ -229,25 +232,7 @@ fn a_configuration_prints_no_password() {
 
 #[test]
 fn bootstrap_passwords_are_kept_per_mechanism_and_are_not_plain_users() {
-    // Without `..`: programs may build and destructure `Sasl`, so a new field would break them.
-    let Sasl {
-        listeners,
-        to_brokers,
-        to_controllers,
-        first_users,
-        delegation_tokens,
-        max_receive_size,
-        failure_delay_ms,
-    } = with_plain(&[("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")]).sasl;
-    let mut sasl = Sasl {
-        listeners,
-        to_brokers,
-        to_controllers,
-        first_users,
-        delegation_tokens,
-        max_receive_size,
-        failure_delay_ms,
-    };
+    let mut sasl = with_plain(&[("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")]).sasl;
     let salted = format!("SCRAM-SHA-256=[name=alice,salt=c2FsdA==,saltedpassword={}=]", "A".repeat(43));
     let texts = ["SCRAM-SHA-256=[name=bob,password=one]", "SCRAM-SHA-512=[name=bob,password=two]", &salted];
     let mut errors = Vec::new();
@@ -264,17 +249,43 @@ fn bootstrap_passwords_are_kept_per_mechanism_and_are_not_plain_users() {
 
 const KEYTAB: &str = "Krb5LoginModule required useKeyTab=true keyTab=\"/k\" principal=\"kafka/h@R\" serviceName=kafka;";
 
+fn service(config: &Config) -> &Service {
+    config.sasl.listeners["CLIENTS"][0].kerberos.as_ref().unwrap()
+}
+
 #[test]
-fn a_listener_may_have_gssapi_with_other_mechanisms() {
+#[expect(clippy::disallowed_methods, reason = "a test")]
+fn the_keytab_of_the_jaas_file_yields_only_to_the_setting_of_the_mechanism() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("jaas.conf");
+    std::fs::write(&file, format!("KafkaServer {{ {} }};", KEYTAB.replace("/k", "/of-file"))).unwrap();
+    let keytabs = |key: &str| {
+        let option = format!("-Djava.security.auth.login.config={}", file.display());
+        let overrides =
+            [("listeners", "SASL_PLAINTEXT://:1"), (key, KEYTAB)].map(|(k, v)| (k.to_owned(), v.to_owned()));
+        let env = [("KAFKA_OPTS".to_owned(), option)].into();
+        let sources = ConfigSources { overrides: overrides.into(), env, ..ConfigSources::default() };
+        let sasl = Config::load(&sources).unwrap().config.sasl;
+        let keytab = &sasl.listeners["SASL_PLAINTEXT"][0].kerberos.as_ref().unwrap().keytab;
+        let tickets = jackdaw_security::sasl::kerberos::Tickets::Keytab(keytab.clone());
+        assert!(matches!(&sasl.to_brokers, Some(Login::Kerberos(client)) if client.tickets == tickets), "{sasl:?}");
+        keytab.path.clone()
+    };
+    assert_eq!(keytabs(JAAS), "/of-file");
+    assert_eq!(keytabs("listener.name.sasl_plaintext.gssapi.sasl.jaas.config"), "/k");
+}
+
+#[test]
+fn gssapi_is_listed_before_the_other_mechanisms() {
     let config = with_plain(&[
-        ("listener.name.clients.sasl.enabled.mechanisms", "GSSAPI,PLAIN"),
+        ("listener.name.clients.sasl.enabled.mechanisms", "SCRAM-SHA-512,GSSAPI,PLAIN"),
         ("listener.name.clients.gssapi.sasl.jaas.config", KEYTAB),
         ("listener.name.clients.gssapi.connections.max.reauth.ms", "7"),
     ]);
-    let service = kerberos::service(&config.values, "CLIENTS").unwrap().unwrap();
-    assert_eq!((service.keytab.path.as_str(), service.session_ms), ("/k", Some(7)));
-    assert_eq!(config.sasl.listeners["CLIENTS"][0].session_ms, None);
-    assert!(kerberos::service(&config.values, "CONTROLLER").unwrap().is_none());
+    let accepted = Vec::from_iter(config.sasl.listeners["CLIENTS"].iter().map(|way| (way.mechanism, way.session_ms)));
+    assert_eq!(accepted, [(Mechanism::Gssapi, Some(7)), (Mechanism::ScramSha512, None), (Mechanism::Plain, None)]);
+    assert_eq!(service(&config).keytab.path, "/k");
+    assert!(config.sasl.listeners["CONTROLLER"].iter().all(|way| way.kerberos.is_none()));
     assert!(config.sasl.max_receive_size > 64 * 1024);
 }
 
@@ -283,8 +294,7 @@ fn kerberos_rules_with_the_prefix_of_the_mechanism_are_ignored() {
     let user = |prefix: &str| {
         let rules = format!("listener.name.clients.{prefix}sasl.kerberos.principal.to.local.rules");
         let config = load(&[("sasl.jaas.config", KEYTAB), (&rules, "RULE:[1:$1]/U")]).unwrap().config;
-        let service = kerberos::service(&config.values, "CLIENTS").unwrap().unwrap();
-        service.rules.principal("alice@EXAMPLE.COM", Some("EXAMPLE.COM")).unwrap().to_string()
+        service(&config).rules.principal("alice@EXAMPLE.COM", Some("EXAMPLE.COM")).unwrap().to_string()
     };
     assert_eq!(user(""), "User:ALICE");
     assert_eq!(user("gssapi."), "User:alice");
