@@ -15,12 +15,12 @@ const MECHANISM: &str = "sasl.mechanism";
 pub(crate) const JAAS: &str = "sasl.jaas.config";
 pub(crate) const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 
-/// How a client comes into a cluster. With neither, it speaks plain text and is nobody in particular.
+/// A client's TLS and SASL settings. With neither, it connects in plaintext and is anonymous.
 #[derive(Clone, Debug, Default)]
-pub struct Entrance {
-    /// How it shakes hands.
+pub struct ClientSecurity {
+    /// `None` without TLS.
     pub tls: Option<Dialer>,
-    /// As whom it logs in.
+    /// `None` without SASL.
     pub login: Option<Login>,
 }
 
@@ -37,24 +37,24 @@ pub enum Login {
     Kerberos(kerberos::Client),
 }
 
-/// Why properties say no way in. It repeats no secret.
+/// Why a client's properties are unusable. The message repeats no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NoEntrance {
+pub enum ClientSecurityError {
     /// A value that cannot be used.
     #[error("{name}={value}: {reason}")]
     Setting {
-        /// Whose.
+        /// The name of the setting.
         name: &'static str,
         /// As it is given, or what holds where it is not.
         value: String,
         /// What is wrong, and what would be right.
         reason: String,
     },
-    /// `sasl.jaas.config` names nobody.
+    /// `sasl.jaas.config` has no credentials.
     #[error(
         "{JAAS} {0}: write {JAAS}=org.apache.kafka.common.security.{1} required username=\"...\" password=\"...\";"
     )]
-    Nobody(String, &'static str),
+    NoCredentials(String, &'static str),
     /// A key, a certificate or another of the `ssl.*` settings.
     #[error(transparent)]
     Tls(#[from] TlsError),
@@ -62,7 +62,7 @@ pub enum NoEntrance {
 
 type Properties = BTreeMap<String, String>;
 
-impl Entrance {
+impl ClientSecurity {
     /// Reads the properties, and by `read` the files that they name.
     ///
     /// # Errors
@@ -70,7 +70,7 @@ impl Entrance {
     pub fn new(
         properties: &Properties,
         read: impl Fn(&str) -> Result<Vec<u8>, String>,
-    ) -> Result<Entrance, NoEntrance> {
+    ) -> Result<ClientSecurity, ClientSecurityError> {
         let protocol = given(properties, PROTOCOL).unwrap_or("PLAINTEXT");
         let (has_tls, has_sasl) = match protocol.to_ascii_uppercase().as_str() {
             "PLAINTEXT" => (false, false),
@@ -82,7 +82,7 @@ impl Entrance {
         let values = properties.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let tls = has_tls.then(|| Settings::new(values, read).dialer()).transpose()?;
         let login = has_sasl.then(|| login(properties)).transpose()?;
-        Ok(Entrance { tls, login })
+        Ok(ClientSecurity { tls, login })
     }
 }
 
@@ -90,11 +90,11 @@ pub(crate) fn given<'a>(properties: &'a Properties, name: &str) -> Option<&'a st
     properties.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
 }
 
-fn unusable(name: &'static str, value: &str, reason: &str) -> NoEntrance {
-    NoEntrance::Setting { name, value: value.to_owned(), reason: reason.to_owned() }
+fn unusable(name: &'static str, value: &str, reason: &str) -> ClientSecurityError {
+    ClientSecurityError::Setting { name, value: value.to_owned(), reason: reason.to_owned() }
 }
 
-fn login(properties: &Properties) -> Result<Login, NoEntrance> {
+fn login(properties: &Properties) -> Result<Login, ClientSecurityError> {
     if let Some(client) = kerberos_client(properties)? {
         return Ok(Login::Kerberos(client));
     }
@@ -113,24 +113,24 @@ fn login(properties: &Properties) -> Result<Login, NoEntrance> {
         Mechanism::Plain => "plain.PlainLoginModule",
         _ => "scram.ScramLoginModule",
     };
-    let nobody = |why: String| NoEntrance::Nobody(why, module);
-    let text = given(properties, JAAS).ok_or_else(|| nobody("is not set".to_owned()))?;
-    let entries = jaas::parse(text).map_err(|why| nobody(format!("cannot be parsed, because {why}")))?;
+    let no_credentials = |why: String| ClientSecurityError::NoCredentials(why, module);
+    let text = given(properties, JAAS).ok_or_else(|| no_credentials("is not set".to_owned()))?;
+    let entries = jaas::parse(text).map_err(|why| no_credentials(format!("cannot be parsed, because {why}")))?;
     let [entry] = entries.as_slice() else {
-        return Err(nobody(format!("names {} login modules, but a client needs exactly one", entries.len())));
+        return Err(no_credentials(format!("names {} login modules, but a client needs exactly one", entries.len())));
     };
     let credentials = credentials(mechanism, entry);
-    credentials.map(Login::With).ok_or_else(|| nobody("has no username or no password".to_owned()))
+    credentials.map(Login::With).ok_or_else(|| no_credentials("has no username or no password".to_owned()))
 }
 
 /// The login modules of `sasl.jaas.config`, if it is set.
-fn modules(properties: &Properties) -> Result<Vec<Entry>, NoEntrance> {
+fn modules(properties: &Properties) -> Result<Vec<Entry>, ClientSecurityError> {
     let entries = given(properties, JAAS).map_or(Ok(Vec::new()), jaas::parse);
     entries.map_err(|why| unusable(JAAS, "(hidden)", &format!("it cannot be parsed, because {why}")))
 }
 
 /// The Kerberos settings, if the properties use SASL with GSSAPI, which is the default mechanism.
-pub fn kerberos_client(properties: &Properties) -> Result<Option<kerberos::Client>, NoEntrance> {
+pub fn kerberos_client(properties: &Properties) -> Result<Option<kerberos::Client>, ClientSecurityError> {
     let has_sasl = given(properties, PROTOCOL).is_some_and(|name| name.to_ascii_uppercase().starts_with("SASL_"));
     let mechanism = given(properties, MECHANISM);
     if !has_sasl || mechanism.is_some_and(|name| name != Mechanism::Gssapi.name()) {
@@ -147,7 +147,7 @@ pub fn kerberos_client(properties: &Properties) -> Result<Option<kerberos::Clien
         .map_err(|reason| unusable(MECHANISM, Mechanism::Gssapi.name(), &(reason + mechanism.map_or(others, |_| ""))))
 }
 
-fn bearer_login(properties: &Properties) -> Result<Login, NoEntrance> {
+fn bearer_login(properties: &Properties) -> Result<Login, ClientSecurityError> {
     let url = given(properties, TOKEN_URL).unwrap_or_default();
     if let Some(path) = file_of(url) {
         return Ok(Login::TokenFile(path.to_owned()));

@@ -22,7 +22,7 @@ use clap::Args;
 use jackdaw_client::consumer::start::Bounds;
 use jackdaw_client::registry::URL_VARIABLE;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
-use jackdaw_client::{Client, ClientError, Entrance, READ_UNCOMMITTED};
+use jackdaw_client::{Client, ClientError, ClientSecurity, READ_UNCOMMITTED};
 use jackdaw_commands::apply::{self, Declared};
 use jackdaw_console::{Console, Options, Supervision};
 use jackdaw_storage::ProcessUsage;
@@ -215,7 +215,7 @@ async fn prepare(nodes: &mut Nodes, args: &DevArgs, declared: &Declared) -> Resu
         create_topics(first, &args.topics).await?;
     }
     if !args.apply.is_empty() {
-        apply::at_startup(declared, address.clone(), Entrance::default(), Duration::ZERO, apply::warn).await?;
+        apply::at_startup(declared, address.clone(), ClientSecurity::default(), Duration::ZERO, apply::warn).await?;
     }
     for name in topic_names(args, declared) {
         let mut partitions = Vec::new();

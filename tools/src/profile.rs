@@ -121,10 +121,10 @@ fn contents(args: &CreateArgs) -> Result<String, CliError> {
 /// Checks a profile's settings, without connecting.
 fn check(name: &str) -> Result<(), CliError> {
     let profile = store::read(name)?;
-    let (entrance, properties) = jackdaw_client::read_connection(&profile.path).map_err(CliError::Usage)?;
+    let (security, properties) = jackdaw_client::read_connection(&profile.path).map_err(CliError::Usage)?;
     let Some(urls) = profile.registry else { return Ok(()) };
     let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
-    Settings::new(&urls, &properties, entrance.login.as_ref(), &read).map(drop).map_err(CliError::Usage)
+    Settings::new(&urls, &properties, security.login.as_ref(), &read).map(drop).map_err(CliError::Usage)
 }
 
 fn list(report: &mut Report) -> Result<(), CliError> {

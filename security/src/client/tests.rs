@@ -4,16 +4,16 @@ use super::*;
 
 const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 
-fn read(settings: &[(&str, &str)]) -> Result<Entrance, NoEntrance> {
+fn read(settings: &[(&str, &str)]) -> Result<ClientSecurity, ClientSecurityError> {
     let properties = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    Entrance::new(&properties, |path| Err(format!("there is no {path}")))
+    ClientSecurity::new(&properties, |path| Err(format!("there is no {path}")))
 }
 
 #[test]
 fn what_is_not_asked_for_is_not_done() {
     for settings in [&[][..], &[(PROTOCOL, "plaintext"), (JAAS, "nonsense"), ("ssl.keystore.location", "/nowhere")]] {
-        let entrance = read(settings).unwrap();
-        assert!(entrance.tls.is_none() && entrance.login.is_none());
+        let security = read(settings).unwrap();
+        assert!(security.tls.is_none() && security.login.is_none());
     }
 }
 
@@ -21,12 +21,12 @@ fn what_is_not_asked_for_is_not_done() {
 fn a_client_logs_in_as_whom_its_login_module_names() {
     let jaas = format!("{SCRAM} required username=\"alice\" password=\"geheim\" tokenauth=true;");
     let sasl = (PROTOCOL, "SASL_PLAINTEXT");
-    let entrance = read(&[sasl, (MECHANISM, "SCRAM-SHA-512"), (JAAS, &jaas)]).unwrap();
+    let security = read(&[sasl, (MECHANISM, "SCRAM-SHA-512"), (JAAS, &jaas)]).unwrap();
     let (mechanism, name, password) = (Mechanism::ScramSha512, "alice".to_owned(), "geheim".into());
     let alice = Credentials::Password { mechanism, name, password, is_token: true };
-    assert_eq!(entrance.login, Some(Login::With(alice)));
-    let entrance = read(&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "file:///run/token")]).unwrap();
-    assert_eq!(entrance.login, Some(Login::TokenFile("/run/token".to_owned())));
+    assert_eq!(security.login, Some(Login::With(alice)));
+    let security = read(&[sasl, (MECHANISM, "OAUTHBEARER"), (TOKEN_URL, "file:///run/token")]).unwrap();
+    assert_eq!(security.login, Some(Login::TokenFile("/run/token".to_owned())));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hdrhistogram::Histogram;
-use jackdaw_client::Entrance;
+use jackdaw_client::ClientSecurity;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -50,23 +50,23 @@ pub(crate) struct ConnectArgs {
 /// What each connection does.
 struct Visit {
     broker: String,
-    entrance: Entrance,
+    security: ClientSecurity,
     question: Bytes,
 }
 
 pub(crate) fn run(args: &ConnectArgs, html: Option<&Path>) -> Result<(), BenchError> {
     let reporter = Reporter::new(&args.bootstrap_server, &args.observe, html)?;
-    let entrance = args.command_config.as_deref().map(jackdaw_client::read_entrance).transpose();
-    let mut entrance = entrance.map_err(BenchError::Arguments)?.unwrap_or_default();
-    if let Some(tls) = &mut entrance.tls {
+    let security = args.command_config.as_deref().map(jackdaw_client::read_security).transpose();
+    let mut security = security.map_err(BenchError::Arguments)?.unwrap_or_default();
+    if let Some(tls) = &mut security.tls {
         // A session that is resumed spares the broker its signature.
         Arc::make_mut(&mut tls.config).resumption = Resumption::disabled();
     }
     let settings = json!({
-        "rate": args.rate, "at_once": args.at_once, "tls": entrance.tls.is_some(), "login": entrance.login.is_some(),
+        "rate": args.rate, "at_once": args.at_once, "tls": security.tls.is_some(), "login": security.login.is_some(),
     });
     let question = wire::encode(&ApiVersionsRequest::default(), 0, CORRELATION_ID)?.freeze();
-    let visit = Arc::new(Visit { broker: args.bootstrap_server.clone(), entrance, question });
+    let visit = Arc::new(Visit { broker: args.bootstrap_server.clone(), security, question });
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let watch = Watch::start(args.observe.broker_pid)?;
     let phase = reporter.measure(Plan { name: "connect", unit: "connections", total: args.count.into() });
@@ -118,7 +118,7 @@ impl Visit {
     }
 
     async fn ask(&self) -> Result<(), BenchError> {
-        let mut entered = jackdaw_client::enter(&self.broker, CLIENT_ID, &self.entrance).await?;
+        let mut entered = jackdaw_client::enter(&self.broker, CLIENT_ID, &self.security).await?;
         entered.write.write_all(&self.question).await?;
         entered.write.flush().await?;
         let mut answer = vec![0; wire::answer_size(entered.read.read_i32().await?)?];

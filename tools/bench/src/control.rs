@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::LazyLock;
 
 use jackdaw_client::topics::NewTopic;
-use jackdaw_client::{ClientError, Connection, Entrance};
+use jackdaw_client::{ClientError, ClientSecurity, Connection};
 use jackdaw_protocol::messages::{Request, request_versions};
 use tokio::runtime::{Builder, Runtime};
 
@@ -27,7 +27,8 @@ impl Control {
     /// Connects, and waits for the response to ApiVersions.
     pub(crate) fn connect(address: SocketAddr) -> Result<Self, BenchError> {
         let runtime = RUNTIME.as_ref().map_err(io::Error::other)?;
-        let connection = runtime.block_on(Connection::open(&address.to_string(), CLIENT_ID, &Entrance::default()))?;
+        let connection =
+            runtime.block_on(Connection::open(&address.to_string(), CLIENT_ID, &ClientSecurity::default()))?;
         Ok(Self { runtime, connection })
     }
 

@@ -11,7 +11,7 @@ use std::task::Poll;
 use std::thread;
 use std::time::Duration;
 
-use jackdaw_client::{ClientError, Entrance};
+use jackdaw_client::{ClientError, ClientSecurity};
 use jackdaw_terminal::output;
 use rustix::process::geteuid;
 use tokio::net::{TcpListener, TcpStream};
@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Opens a relay to `broker`; its address.
 pub(crate) fn open(broker: &str, properties: &Path) -> Result<SocketAddr, BenchError> {
-    let entrance = Arc::new(jackdaw_client::read_entrance(properties).map_err(BenchError::Arguments)?);
+    let security = Arc::new(jackdaw_client::read_security(properties).map_err(BenchError::Arguments)?);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let listener = runtime.block_on(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
     let address = listener.local_addr()?;
@@ -35,7 +35,7 @@ pub(crate) fn open(broker: &str, properties: &Path) -> Result<SocketAddr, BenchE
                 match comers(&listener).await {
                     Ok(comers) => {
                         for load in own(comers) {
-                            tokio::spawn(relay(load, broker.clone(), Arc::clone(&entrance)));
+                            tokio::spawn(relay(load, broker.clone(), Arc::clone(&security)));
                         }
                     }
                     // Out of descriptors, most often: who comes waits meanwhile.
@@ -82,8 +82,8 @@ fn in_table(address: SocketAddrV4) -> String {
     format!("{ip}:{:04X}", address.port())
 }
 
-async fn relay(mut load: TcpStream, broker: String, entrance: Arc<Entrance>) {
-    match jackdaw_client::enter(&broker, CLIENT_ID, &entrance).await {
+async fn relay(mut load: TcpStream, broker: String, security: Arc<ClientSecurity>) {
+    match jackdaw_client::enter(&broker, CLIENT_ID, &security).await {
         Ok(entered) => {
             let mut there = tokio::io::join(entered.read, entered.write);
             // Each end learns of the other's end by its own connection.

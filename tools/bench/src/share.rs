@@ -87,9 +87,9 @@ async fn run_group(
     produced: u64,
     reporter: &Reporter<'_>,
 ) -> Result<Value, BenchError> {
-    let entrance = args.target.command_config.as_deref().map(jackdaw_client::read_entrance).transpose();
-    let entrance = entrance.map_err(BenchError::Arguments)?.unwrap_or_default();
-    let client = Arc::new(Client::connect_by(std::slice::from_ref(&args.target.bootstrap_server), entrance).await?);
+    let security = args.target.command_config.as_deref().map(jackdaw_client::read_security).transpose();
+    let security = security.map_err(BenchError::Arguments)?.unwrap_or_default();
+    let client = Arc::new(Client::connect_by(std::slice::from_ref(&args.target.bootstrap_server), security).await?);
     let metadata = client.ready_topic(&topic.name, false).await?;
     let progress = Arc::new(Mutex::new(Progress::of(&client, &metadata, produced).await?));
 

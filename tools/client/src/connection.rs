@@ -17,7 +17,7 @@ use jackdaw_protocol::messages::{
     ApiKey, ApiVersionsRequest, Decodable, Encodable, HeaderVersion, Request, RequestHeader, ResponseHeader, StrBytes,
 };
 use jackdaw_protocol::splice::Parts;
-use jackdaw_security::client::{Entrance, Login};
+use jackdaw_security::client::{ClientSecurity, Login};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -92,8 +92,8 @@ pub struct Answer<R> {
 
 impl Connection {
     /// Connects to `host:port` and asks for the versions that the broker speaks.
-    pub async fn open(address: &str, client_id: &str, entrance: &Entrance) -> Result<Connection, ClientError> {
-        let entering = tokio::time::timeout(PATIENCE, enter(address, client_id, entrance)).await;
+    pub async fn open(address: &str, client_id: &str, security: &ClientSecurity) -> Result<Connection, ClientError> {
+        let entering = tokio::time::timeout(PATIENCE, enter(address, client_id, security)).await;
         let late = |_| Err(ClientError::connect(address, &io::ErrorKind::TimedOut.into()));
         let Entered { read, write, renew_at } = entering.unwrap_or_else(late)?;
         let pending = Arc::new(Mutex::new(Pending::Open(HashMap::new())));
@@ -104,7 +104,7 @@ impl Connection {
             client_id: StrBytes::from_string(client_id.to_owned()),
             versions: HashMap::from([(ApiKey::ApiVersions as i16, 0..=3)]),
             sending: tokio::sync::Mutex::new(Sending { write, renew_at, is_halfway: false }),
-            login: entrance.login.clone(),
+            login: security.login.clone(),
             pending,
             heard,
             next_id: AtomicI32::new(0),

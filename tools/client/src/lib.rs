@@ -49,11 +49,11 @@ pub use configs::{
 pub use connection::{ANSWER_TIMEOUT, Connection};
 pub use coordinator::retry_while_loading;
 pub use error::{ClientError, code_name, describe_codes_with, is_retriable};
-pub use jackdaw_security::client::Entrance;
+pub use jackdaw_security::client::ClientSecurity;
 pub(crate) use offsets::committed;
 pub use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed_by_group};
 pub use password_check::PasswordCheck;
-pub use properties::{entrance_of, read_connection, read_connection_with, read_entrance, read_properties};
+pub use properties::{read_connection, read_connection_with, read_properties, read_security, security_of};
 pub use security::enter;
 pub use share_offsets::ShareOffsets;
 
@@ -81,7 +81,7 @@ pub struct Client {
     bootstrap: Vec<String>,
     /// Where any broker will do, it may be one that the others have named.
     roams: bool,
-    entrance: Arc<Entrance>,
+    security: Arc<ClientSecurity>,
     client_id: Arc<str>,
     state: Mutex<State>,
 }
@@ -136,15 +136,15 @@ pub fn text(value: &str) -> StrBytes {
 impl Client {
     /// Connects to the first of `bootstrap` that answers, in plain text and as nobody.
     pub async fn connect(bootstrap: &[String]) -> Result<Client, ClientError> {
-        Client::connect_by(bootstrap, Entrance::default()).await
+        Client::connect_by(bootstrap, ClientSecurity::default()).await
     }
 
     /// The same, over TLS or after a login.
-    pub async fn connect_by(bootstrap: &[String], entrance: Entrance) -> Result<Client, ClientError> {
+    pub async fn connect_by(bootstrap: &[String], security: ClientSecurity) -> Result<Client, ClientError> {
         // Few retries, because a listener of another security protocol also closes the connection.
-        let mut retries = if entrance.tls.is_some() || entrance.login.is_some() { HANDSHAKE_RETRIES } else { 0 };
-        let (bootstrap, entrance, state) = (bootstrap.to_vec(), Arc::new(entrance), Mutex::default());
-        let client = Client { bootstrap, roams: true, entrance, client_id: CLIENT_ID.into(), state };
+        let mut retries = if security.tls.is_some() || security.login.is_some() { HANDSHAKE_RETRIES } else { 0 };
+        let (bootstrap, security, state) = (bootstrap.to_vec(), Arc::new(security), Mutex::default());
+        let client = Client { bootstrap, roams: true, security, client_id: CLIENT_ID.into(), state };
         loop {
             let connected = client.any().await;
             match connected {
@@ -157,7 +157,7 @@ impl Client {
 
     /// Whether the client authenticates with this user's password, and with the SASL mechanism of this name.
     pub fn authenticates_as(&self, user: &str, mechanism: &str) -> bool {
-        let Some(Login::With(Credentials::Password { name, mechanism: own, .. })) = &self.entrance.login else {
+        let Some(Login::With(Credentials::Password { name, mechanism: own, .. })) = &self.security.login else {
             return false;
         };
         name == user && own.name() == mechanism
@@ -179,9 +179,9 @@ impl Client {
         let mut state = self.state.lock().await;
         let addresses = state.addresses.clone();
         let create = || {
-            let (bootstrap, entrance) = (self.bootstrap.clone(), Arc::clone(&self.entrance));
+            let (bootstrap, security) = (self.bootstrap.clone(), Arc::clone(&self.security));
             let state = Mutex::new(State { addresses, ..State::default() });
-            Arc::new(Client { bootstrap, roams: self.roams, entrance, client_id: Arc::clone(&self.client_id), state })
+            Arc::new(Client { bootstrap, roams: self.roams, security, client_id: Arc::clone(&self.client_id), state })
         };
         Arc::clone(state.for_controller.get_or_insert_with(create))
     }
@@ -210,7 +210,7 @@ impl Client {
             self.known(&state)
         };
         // Not under the lock: callers that have a connection go on.
-        let connection = Arc::new(first_to_answer(known, &self.client_id, &self.entrance).await?);
+        let connection = Arc::new(first_to_answer(known, &self.client_id, &self.security).await?);
         self.state.lock().await.any = Some(Arc::clone(&connection));
         Ok(connection)
     }
@@ -303,7 +303,7 @@ impl Client {
     /// A new connection to that broker, which nobody else has.
     async fn dial(&self, node: i32) -> Result<Arc<Connection>, ClientError> {
         let address = self.address(node).await?;
-        let opened = Connection::open(&address, &self.client_id, &self.entrance).await;
+        let opened = Connection::open(&address, &self.client_id, &self.security).await;
         opened.map(Arc::new).map_err(|error| explain(error, node))
     }
 
@@ -506,15 +506,15 @@ impl Client {
 async fn first_to_answer(
     addresses: Vec<String>,
     client_id: &Arc<str>,
-    entrance: &Arc<Entrance>,
+    security: &Arc<ClientSecurity>,
 ) -> Result<Connection, ClientError> {
     let mut waiting = addresses.into_iter();
     let mut dialled = JoinSet::new();
     let mut first_error = None;
     loop {
         if let Some(address) = waiting.next() {
-            let (client_id, entrance) = (Arc::clone(client_id), Arc::clone(entrance));
-            dialled.spawn(async move { Connection::open(&address, &client_id, &entrance).await });
+            let (client_id, security) = (Arc::clone(client_id), Arc::clone(security));
+            dialled.spawn(async move { Connection::open(&address, &client_id, &security).await });
         } else if dialled.is_empty() {
             return Err(first_error.unwrap_or_else(|| ClientError::Connect {
                 address: "nowhere".to_owned(),

@@ -9,7 +9,7 @@ use jackdaw_security::sasl::client::{Credentials, Next};
 
 use crate::connection::Connection;
 use crate::error::{ClientError, code_name};
-use crate::{Client, Entrance, QUICK, first_to_answer, text};
+use crate::{Client, ClientSecurity, QUICK, first_to_answer, text};
 
 /// Repeated checks of one password. They re-authenticate on one connection where the broker allows that, because each new
 /// connection is a line in the audit log.
@@ -24,7 +24,7 @@ impl PasswordCheck {
     /// # Errors
     /// [`ClientError::NoEntry`] if the cluster rejects the password. After any other error, that is unknown.
     pub async fn run(&mut self, client: &Client) -> Result<Option<String>, ClientError> {
-        let Some(Login::With(credentials)) = &client.entrance.login else { return Ok(None) };
+        let Some(Login::With(credentials)) = &client.security.login else { return Ok(None) };
         if let Some(connection) = self.connection.take()
             && let Ok(Ok(salt)) = tokio::time::timeout(QUICK, authenticate(&connection, credentials)).await
         {
@@ -32,7 +32,7 @@ impl PasswordCheck {
             return Ok(salt);
         }
         let addresses = client.known(&*client.state.lock().await);
-        let without_sasl = Arc::new(Entrance { tls: client.entrance.tls.clone(), login: None });
+        let without_sasl = Arc::new(ClientSecurity { tls: client.security.tls.clone(), login: None });
         let connection = first_to_answer(addresses, &client.client_id, &without_sasl).await?;
         let salt = authenticate(&connection, credentials).await?;
         self.connection = Some(connection);

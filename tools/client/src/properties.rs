@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::path::Path;
 
-use jackdaw_security::client::Entrance;
+use jackdaw_security::client::ClientSecurity;
 use jackdaw_security::properties::{self, Pair};
 use jackdaw_security::providers::{PROVIDERS, Providers};
 use jackdaw_security::sasl::Mechanism;
@@ -69,13 +69,13 @@ pub(crate) fn read_file(path: &str) -> Result<Vec<u8>, String> {
 }
 
 /// Reads the TLS and SASL settings of a file. Suspicious lines are part of the error, or else are printed as warnings.
-pub fn read_entrance(path: &Path) -> Result<Entrance, String> {
-    read_connection(path).map(|(entrance, _)| entrance)
+pub fn read_security(path: &Path) -> Result<ClientSecurity, String> {
+    read_connection(path).map(|(security, _)| security)
 }
 
-/// Like [`read_entrance`], and also returns the properties, with the credentials of the JAAS file. The file is read once,
+/// Like [`read_security`], and also returns the properties, with the credentials of the JAAS file. The file is read once,
 /// because it may be a pipe.
-pub fn read_connection(path: &Path) -> Result<(Entrance, BTreeMap<String, String>), String> {
+pub fn read_connection(path: &Path) -> Result<(ClientSecurity, BTreeMap<String, String>), String> {
     read_connection_with(path, read_file)
 }
 
@@ -83,12 +83,12 @@ pub fn read_connection(path: &Path) -> Result<(Entrance, BTreeMap<String, String
 pub fn read_connection_with(
     path: &Path,
     read: impl Fn(&str) -> Result<Vec<u8>, String>,
-) -> Result<(Entrance, BTreeMap<String, String>), String> {
+) -> Result<(ClientSecurity, BTreeMap<String, String>), String> {
     let file = File::read(path)?;
     let properties = with_jaas_file(file.resolve()?).map_err(|error| file.explain(&error))?;
-    let entrance = Entrance::new(&properties, read).map_err(|error| file.explain(&error.to_string()))?;
+    let security = ClientSecurity::new(&properties, read).map_err(|error| file.explain(&error.to_string()))?;
     file.warn();
-    Ok((entrance, properties))
+    Ok((security, properties))
 }
 
 /// Reads a file and resolves its references to config providers. Suspicious lines are printed as warnings.
@@ -99,8 +99,8 @@ pub fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, String> 
 }
 
 /// The TLS and SASL settings of these properties.
-pub fn entrance_of(properties: BTreeMap<String, String>) -> Result<Entrance, String> {
-    Entrance::new(&with_jaas_file(properties)?, read_file).map_err(|error| error.to_string())
+pub fn security_of(properties: BTreeMap<String, String>) -> Result<ClientSecurity, String> {
+    ClientSecurity::new(&with_jaas_file(properties)?, read_file).map_err(|error| error.to_string())
 }
 
 /// Without `sasl.jaas.config`, the credentials are those of the `KafkaClient` section in the JAAS file that `KAFKA_OPTS` names.

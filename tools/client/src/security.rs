@@ -4,7 +4,7 @@ use std::io;
 
 use jackdaw_oauth::sasl::{self, NewConnection, SaslError, Transport};
 use jackdaw_protocol::login::LoginError;
-use jackdaw_security::client::{Entrance, Login};
+use jackdaw_security::client::{ClientSecurity, Login};
 use jackdaw_security::tls;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
@@ -29,11 +29,11 @@ pub struct Entered {
     pub(crate) renew_at: Option<Instant>,
 }
 
-/// Connects to `host:port`, shakes hands and logs in, as far as the entrance asks for it.
-pub async fn enter(address: &str, client_id: &str, entrance: &Entrance) -> Result<Entered, ClientError> {
-    let (mut read, mut write) = dial(address, entrance).await?;
+/// Connects to `host:port`, with the TLS handshake and the authentication that `security` requires.
+pub async fn enter(address: &str, client_id: &str, security: &ClientSecurity) -> Result<Entered, ClientError> {
+    let (mut read, mut write) = dial(address, security).await?;
     let mut renew_at = None;
-    if let Some(login) = &entrance.login {
+    if let Some(login) = &security.login {
         let mut connection = NewConnection::new(tokio::io::join(&mut read, &mut write), client_id, MAX_SASL_RESPONSE);
         renew_at = authenticate(&mut connection, address, login).await.map_err(|error| sasl_failure(address, error))?;
     }
@@ -85,7 +85,7 @@ fn explain_rejection(error: LoginError) -> String {
     }
 }
 
-async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), ClientError> {
+async fn dial(address: &str, security: &ClientSecurity) -> Result<(Reader, Writer), ClientError> {
     let failed = |error: io::Error| ClientError::connect(address, &error);
     let stream = crate::dial::connect(address).await.map_err(failed)?;
     if stream.local_addr().is_ok_and(|local| stream.peer_addr().is_ok_and(|peer| peer == local)) {
@@ -93,7 +93,7 @@ async fn dial(address: &str, entrance: &Entrance) -> Result<(Reader, Writer), Cl
         return Err(failed(io::ErrorKind::ConnectionRefused.into()));
     }
     stream.set_nodelay(true).map_err(failed)?;
-    let Some(tls) = &entrance.tls else {
+    let Some(tls) = &security.tls else {
         let (read, write) = stream.into_split();
         return Ok((Box::new(read), Box::new(write)));
     };

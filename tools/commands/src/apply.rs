@@ -27,7 +27,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use jackdaw_client::{Client, Connection, Entrance, human};
+use jackdaw_client::{Client, ClientSecurity, Connection, human};
 use jackdaw_protocol::messages::MetadataRequest;
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
 use jackdaw_terminal::report::Report;
@@ -93,7 +93,7 @@ pub fn warn(message: &str) {
 
 /// Returns whether the cluster differed from the files.
 async fn execute(args: &ApplyArgs) -> Result<bool, CliError> {
-    let (declared, entrance) = (Declared::read(&args.files)?, args.connect.entrance()?);
+    let (declared, security) = (Declared::read(&args.files)?, args.connect.security()?);
     declared.warnings.iter().for_each(|message| warn(message));
     let (mut report, mut has_sent, mut named) = (Report::new(args.output), false, String::new());
     if args.update_passwords {
@@ -107,7 +107,7 @@ async fn execute(args: &ApplyArgs) -> Result<bool, CliError> {
     }
     let wait = Duration::from_millis(args.wait.map_or(0, i64::unsigned_abs));
     let attempt = async || {
-        let client = Client::connect_by(&args.connect.bootstrap_server, entrance.clone()).await?;
+        let client = Client::connect_by(&args.connect.bootstrap_server, security.clone()).await?;
         let cluster = cluster_name(&client, &args.connect).await?;
         if cluster != named {
             output::complain(&output::visible(&cluster));
@@ -191,14 +191,14 @@ async fn attempt(
 pub fn at_startup<'a>(
     declared: &'a Declared,
     address: String,
-    entrance: Entrance,
+    security: ClientSecurity,
     wait: Duration,
     warn: fn(&str),
 ) -> BoxedWork<'a, Vec<String>> {
     Box::pin(async move {
         declared.warnings.iter().for_each(|message| warn(message));
         let attempt = async || {
-            let client = Client::connect_by(std::slice::from_ref(&address), entrance.clone()).await?.stay();
+            let client = Client::connect_by(std::slice::from_ref(&address), security.clone()).await?.stay();
             let node = client.any().await?;
             let mut plan = read_plan(&client, &node, declared, Passwords::MissingAndGiven).await?;
             let deletions = plan.take_deletions();

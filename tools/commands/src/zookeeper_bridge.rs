@@ -102,14 +102,14 @@ pub fn run(args: BridgeArgs) -> ExitCode {
 
 async fn execute(args: BridgeArgs) -> Result<(), CliError> {
     let mut stop = Stop::listen().map_err(CliError::io("cannot listen for signals"))?;
-    let entrance = args.connect.entrance()?;
-    let protocol = match (entrance.login.is_some(), entrance.tls.is_some()) {
+    let security = args.connect.security()?;
+    let protocol = match (security.login.is_some(), security.tls.is_some()) {
         (false, false) => "PLAINTEXT",
         (false, true) => "SSL",
         (true, false) => "SASL_PLAINTEXT",
         (true, true) => "SASL_SSL",
     };
-    let poller = Poller::new(args.connect.bootstrap_server.clone(), entrance);
+    let poller = Poller::new(args.connect.bootstrap_server.clone(), security);
     let mut bridge = Bridge { args, protocol, poller, session_state: None };
     let result = tokio::select! {
         error = bridge.run() => Err(error),

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use jackdaw_client::registry::Settings;
 use jackdaw_client::{read_connection_with, read_properties};
-use jackdaw_security::client::{Entrance, Login};
+use jackdaw_security::client::{ClientSecurity, Login};
 use jackdaw_security::sasl::client::Credentials;
 use jackdaw_security::sasl::{Mechanism, Secret};
 use jackdaw_security::tls::Dialer;
@@ -27,16 +27,16 @@ const PASSWORD_MECHANISMS: [Mechanism; 3] = [Mechanism::ScramSha256, Mechanism::
 /// How the users of a console authenticate.
 pub(crate) enum Access {
     /// They do not, which is allowed only on a loopback address, and only if the console has no credentials.
-    Open(Entrance),
+    Open(ClientSecurity),
     /// With one shared token. All sessions use the console's credentials.
-    Token(Secret, Entrance),
+    Token(Secret, ClientSecurity),
     /// With their SASL credentials. The console has none of its own.
     Kafka(KafkaAuth),
 }
 
 /// The connection settings of sessions that bring their own SASL credentials.
 pub(crate) struct KafkaAuth {
-    transport: Entrance,
+    transport: ClientSecurity,
     /// The choices of the sign-in form.
     pub(crate) mechanisms: Vec<Mechanism>,
     /// Whether [`AUTOMATIC`] leaves out PLAIN, which would expose a mistyped SCRAM password on the network.
@@ -107,11 +107,11 @@ impl AccessInputs {
             // A session must not get the permissions of the console's credentials or of its certificate for Kafka.
             properties.retain(|key, _| !key.contains(".auth.") && !key.starts_with("ssl.keystore."));
         }
-        Settings::new(urls, &properties, access.entrance().login.as_ref(), &|path| self.read_file(path))
+        Settings::new(urls, &properties, access.security().login.as_ref(), &|path| self.read_file(path))
     }
 
-    fn entrance(&self, properties: &BTreeMap<String, String>) -> Result<Entrance, String> {
-        Entrance::new(properties, |path| self.read_file(path)).map_err(|error| error.to_string())
+    fn security(&self, properties: &BTreeMap<String, String>) -> Result<ClientSecurity, String> {
+        ClientSecurity::new(properties, |path| self.read_file(path)).map_err(|error| error.to_string())
     }
 }
 
@@ -136,10 +136,10 @@ impl Access {
         if inputs.kafka_auth {
             return KafkaAuth::new(inputs).map(Access::Kafka);
         }
-        let entrance = inputs.entrance(&inputs.properties)?;
+        let security = inputs.security(&inputs.properties)?;
         Ok(match &inputs.token {
-            Some(token) => Access::Token(token.as_str().into(), entrance),
-            None => Access::Open(entrance),
+            Some(token) => Access::Token(token.as_str().into(), security),
+            None => Access::Open(security),
         })
     }
 
@@ -147,9 +147,9 @@ impl Access {
     pub(crate) fn protect_credentials(&mut self, inputs: &mut AccessInputs) -> Result<Option<String>, String> {
         // This also reads the registry's TLS stores for a child process.
         let registry = inputs.registry(self)?;
-        let Access::Open(entrance) = self else { return Ok(None) };
-        let has_credentials = entrance.login.is_some()
-            || entrance.tls.as_ref().is_some_and(Dialer::has_certificate)
+        let Access::Open(security) = self else { return Ok(None) };
+        let has_credentials = security.login.is_some()
+            || security.tls.as_ref().is_some_and(Dialer::has_certificate)
             || registry.as_ref().is_some_and(Settings::has_credentials);
         if has_credentials {
             // The generator of `rand::random` is cryptographically secure.
@@ -160,9 +160,9 @@ impl Access {
     }
 
     /// The settings that connections have before any sign-in.
-    pub(crate) fn entrance(&self) -> &Entrance {
+    pub(crate) fn security(&self) -> &ClientSecurity {
         match self {
-            Access::Open(entrance) | Access::Token(_, entrance) => entrance,
+            Access::Open(security) | Access::Token(_, security) => security,
             Access::Kafka(kafka) => &kafka.transport,
         }
     }
@@ -200,7 +200,7 @@ impl KafkaAuth {
                 return Err(format!("sasl.mechanism={list}: signing in needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512"));
             }
         }
-        let transport = inputs.entrance(&properties)?;
+        let transport = inputs.security(&properties)?;
         Ok(KafkaAuth { skips_plain: listed.is_none() && transport.tls.is_none(), transport, mechanisms })
     }
 

@@ -154,7 +154,7 @@ impl Embedded {
             address.set_ip(Ipv4Addr::LOCALHOST.into());
         }
         // A certificate is valid for the advertised name, not for the bound address.
-        let bootstrap = match listener.advertised_host.filter(|_| console.access.entrance().tls.is_some()) {
+        let bootstrap = match listener.advertised_host.filter(|_| console.access.security().tls.is_some()) {
             Some(host) => format!("{}:{}", host_in_address(&host), listener.advertised_port.unwrap_or(address.port())),
             None => address.to_string(),
         };
@@ -163,8 +163,8 @@ impl Embedded {
 }
 
 fn protocol_of(access: &Access) -> &'static str {
-    let entrance = access.entrance();
-    match (entrance.tls.is_some(), entrance.login.is_some() || matches!(access, Access::Kafka(_))) {
+    let security = access.security();
+    match (security.tls.is_some(), security.login.is_some() || matches!(access, Access::Kafka(_))) {
         (false, false) => "PLAINTEXT",
         (true, false) => "SSL",
         (false, true) => "SASL_PLAINTEXT",

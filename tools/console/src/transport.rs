@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use jackdaw_client::registry::Settings;
-use jackdaw_security::client::Entrance;
+use jackdaw_security::client::ClientSecurity;
 use parking_lot::Mutex;
 
 use crate::access::{Access, AccessInputs};
@@ -14,14 +14,14 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The settings for one version of the files, with the console's own credentials if it has any.
 pub(crate) struct Transport {
-    pub(crate) entrance: Entrance,
+    pub(crate) security: ClientSecurity,
     pub(crate) registry: Option<Settings>,
 }
 
 impl Transport {
     fn new(inputs: &AccessInputs) -> Result<Arc<Transport>, String> {
         let access = Access::new(inputs)?;
-        Ok(Arc::new(Transport { entrance: access.entrance().clone(), registry: inputs.registry(&access)? }))
+        Ok(Arc::new(Transport { security: access.security().clone(), registry: inputs.registry(&access)? }))
     }
 }
 

@@ -13,7 +13,7 @@ use jackdaw_admin::status::{self, Status};
 use jackdaw_admin::topics::{self, TopicList};
 use jackdaw_client::registry::Registry;
 use jackdaw_client::{Client, ClientError, PasswordCheck, human};
-use jackdaw_security::client::{Entrance, Login};
+use jackdaw_security::client::{ClientSecurity, Login};
 use jackdaw_security::sasl::client::Credentials;
 use tokio::sync::{Mutex, OnceCell};
 
@@ -56,7 +56,7 @@ pub(crate) struct Viewer {
 /// The clients for one version of the TLS files.
 struct Connections {
     transport: Arc<Transport>,
-    entrance: Entrance,
+    security: ClientSecurity,
     registry: Option<Arc<Registry>>,
     client: OnceCell<Arc<Client>>,
     record_client: OnceCell<Arc<Client>>,
@@ -74,15 +74,15 @@ struct PasswordState {
 
 impl Connections {
     fn new(transport: Arc<Transport>, login: Option<&Login>) -> Arc<Connections> {
-        let (mut entrance, mut registry) = (transport.entrance.clone(), transport.registry.clone());
+        let (mut security, mut registry) = (transport.security.clone(), transport.registry.clone());
         if login.is_some() {
-            entrance.login = login.cloned();
+            security.login = login.cloned();
             registry = registry.map(|settings| settings.with_login(login));
         }
         let registry = registry.map(|settings| Arc::new(Registry::new(settings, REGISTRY_TIMEOUT)));
         Arc::new(Connections {
             transport,
-            entrance,
+            security,
             registry,
             client: OnceCell::new(),
             record_client: OnceCell::new(),
@@ -125,7 +125,7 @@ fn reuse_after(started: Instant) -> Duration {
 impl Viewer {
     pub(crate) fn new(bootstrap: &[String], reloader: &Arc<Reloader>, login: Option<Login>) -> Arc<Viewer> {
         let connections = Connections::new(reloader.current(), login.as_ref());
-        let user = match &connections.entrance.login {
+        let user = match &connections.security.login {
             Some(Login::With(Credentials::Password { name, .. })) => Some(name.clone()),
             _ => None,
         };
@@ -190,18 +190,18 @@ impl Viewer {
     /// Connects on first use, so that a console can start before its cluster.
     pub(crate) async fn client(&self) -> Shared<Client> {
         let connections = self.connections();
-        self.connect(&connections.client, &connections.entrance).await
+        self.connect(&connections.client, &connections.security).await
     }
 
     /// The client for scans and writes. Responses arrive in order, so on a shared connection a write that waits for a
     /// follower would make its leader seem dead.
     pub(crate) async fn record_client(&self) -> Shared<Client> {
         let connections = self.connections();
-        self.connect(&connections.record_client, &connections.entrance).await
+        self.connect(&connections.record_client, &connections.security).await
     }
 
-    async fn connect(&self, client: &OnceCell<Arc<Client>>, entrance: &Entrance) -> Shared<Client> {
-        let connect = || async { Client::connect_by(&self.bootstrap, entrance.clone()).await.map(Arc::new) };
+    async fn connect(&self, client: &OnceCell<Arc<Client>>, security: &ClientSecurity) -> Shared<Client> {
+        let connect = || async { Client::connect_by(&self.bootstrap, security.clone()).await.map(Arc::new) };
         client.get_or_try_init(connect).await.cloned()
     }
 

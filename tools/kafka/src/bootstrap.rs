@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use jackdaw_client::{Client, ClientError, Entrance, host_in_address};
+use jackdaw_client::{Client, ClientError, ClientSecurity, host_in_address};
 use jackdaw_protocol::messages::{DescribeClusterRequest, DescribeClusterResponse, ResponseError};
 use jackdaw_terminal::output::CliError;
 
@@ -35,7 +35,7 @@ const CONTROLLER_ENDPOINTS: i8 = 2;
 /// The addresses and the client properties of a command line.
 pub(crate) struct Bootstrap {
     addresses: Vec<String>,
-    entrance: Entrance,
+    security: ClientSecurity,
     pub(crate) is_controller: bool,
     /// Whether `--bootstrap-server` may also be a controller listener, as for the loggers of a dedicated controller.
     pub(crate) accepts_any_listener: bool,
@@ -67,12 +67,12 @@ impl Bootstrap {
         let list = options.required(if is_controller { "bootstrap-controller" } else { "bootstrap-server" })?;
         let addresses = addresses(list)?;
         let read = options.value(flag)?.map(|path| jackdaw_client::read_connection(Path::new(path))).transpose();
-        let (entrance, properties) = read.map_err(usage)?.unwrap_or_default();
+        let (security, properties) = read.map_err(usage)?.unwrap_or_default();
         let timeout = properties.get("default.api.timeout.ms").map(|ms| {
             ms.trim().parse().map_err(|_| usage(format!("Invalid value {ms} for configuration default.api.timeout.ms")))
         });
         let timeout = timeout.transpose()?.map_or(API_TIMEOUT, Duration::from_millis);
-        Ok(Bootstrap { addresses, entrance, is_controller, accepts_any_listener: false, properties, timeout })
+        Ok(Bootstrap { addresses, security, is_controller, accepts_any_listener: false, properties, timeout })
     }
 
     /// Waits for a broker, or for the active controller, until the timeout.
@@ -91,7 +91,7 @@ impl Bootstrap {
     }
 
     async fn connect(&self) -> Result<Client, CliError> {
-        let client = Client::connect_by(&self.addresses, self.entrance.clone()).await?;
+        let client = Client::connect_by(&self.addresses, self.security.clone()).await?;
         let connection = client.any().await?;
         let mismatch = |kind: &str, fix: &str| {
             let message = format!("{} is the listener of a {kind}: {fix}", connection.address());
@@ -118,7 +118,7 @@ impl Bootstrap {
             });
         };
         let address = format!("{}:{}", host_in_address(&node.host), node.port);
-        Ok(Client::connect_by(&[address], self.entrance.clone()).await?)
+        Ok(Client::connect_by(&[address], self.security.clone()).await?)
     }
 
     /// The cluster id, with the brokers or the controllers, sorted by id.

@@ -258,8 +258,8 @@ impl Options {
             Some(servers) if !self.has("bootstrap-server") => servers.as_str(),
             _ => self.required("bootstrap-server")?,
         };
-        let entrance = jackdaw_client::entrance_of(properties.clone()).map_err(usage)?;
-        Ok(Client::connect_by(&addresses(servers)?, entrance).await?)
+        let security = jackdaw_client::security_of(properties.clone()).map_err(usage)?;
+        Ok(Client::connect_by(&addresses(servers)?, security).await?)
     }
 }
 

@@ -143,7 +143,7 @@ async fn execute(args: ConsumeArgs, undecodable: &mut Tally) -> Result<(), CliEr
         if let Some(registry) = registry.as_ref().filter(|_| args.share_group.is_some()) {
             args.schemas.probe(registry, &args.topics[0]).await?;
         }
-        let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.entrance).await?);
+        let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.security).await?);
         let topics = find_topics(&client, &args.topics, &subscription).await?;
         Ok::<_, CliError>((client, topics))
     };

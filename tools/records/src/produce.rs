@@ -142,7 +142,7 @@ async fn execute(args: ProduceArgs) -> Result<(), CliError> {
     }
     let config = ClientConfig::read(args.connect.command_config.as_deref())?;
     let codecs = args.schemas.codecs(&config).await?;
-    let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.entrance).await?);
+    let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.security).await?);
     let topic = topic(&client, &args.topic).await?;
     if let Some(partition) = args.partition {
         topic.partition(partition)?;

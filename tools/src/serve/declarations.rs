@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use jackdaw_client::topics::NewTopic;
-use jackdaw_client::{Entrance, host_in_address, read_entrance};
+use jackdaw_client::{ClientSecurity, host_in_address, read_security};
 use jackdaw_commands::apply::variable::{self, SEPARATOR, TOPICS};
 use jackdaw_commands::apply::{self, Declared};
 use jackdaw_terminal::output::CliError;
@@ -55,9 +55,9 @@ impl Declarations {
                     "lowering the replicas and min.insync.replicas of the declared topics to 1: this broker is standalone"
                 );
             }
-            let (address, entrance) = self.connection(endpoints)?;
+            let (address, security) = self.connection(endpoints)?;
             let warn = |message: &str| tracing::warn!("{message}");
-            for line in apply::at_startup(&files, address, entrance, Duration::MAX, warn).await? {
+            for line in apply::at_startup(&files, address, security, Duration::MAX, warn).await? {
                 tracing::info!("applied: {line}");
             }
         }
@@ -80,22 +80,22 @@ impl Declarations {
                 );
             }
         }
-        let (address, entrance) = self.connection(endpoints)?;
-        variable::create(topics, address, entrance, TOPICS_WAIT).await
+        let (address, security) = self.connection(endpoints)?;
+        variable::create(topics, address, security, TOPICS_WAIT).await
     }
 
-    fn connection(&self, endpoints: &[Endpoint]) -> Result<(String, Entrance), CliError> {
+    fn connection(&self, endpoints: &[Endpoint]) -> Result<(String, ClientSecurity), CliError> {
         super::notify::status("starting: applying the declared topics and users");
-        let entrance = self.command_config.as_ref().map(|path| read_entrance(Path::new(path)));
-        let entrance = entrance.transpose().map_err(CliError::Usage)?.unwrap_or_default();
-        Ok((own_address(endpoints, &entrance)?, entrance))
+        let security = self.command_config.as_ref().map(|path| read_security(Path::new(path)));
+        let security = security.transpose().map_err(CliError::Usage)?.unwrap_or_default();
+        Ok((own_address(endpoints, &security)?, security))
     }
 }
 
 /// The address of a listener with the client's security protocol.
-fn own_address(endpoints: &[Endpoint], entrance: &Entrance) -> Result<String, CliError> {
-    let sasl = if entrance.login.is_some() { "SASL_" } else { "" };
-    let protocol = format!("{sasl}{}", if entrance.tls.is_some() { "SSL" } else { "PLAINTEXT" });
+fn own_address(endpoints: &[Endpoint], security: &ClientSecurity) -> Result<String, CliError> {
+    let sasl = if security.login.is_some() { "SASL_" } else { "" };
+    let protocol = format!("{sasl}{}", if security.tls.is_some() { "SSL" } else { "PLAINTEXT" });
     let Some(Endpoint { bound, advertised_host, .. }) = endpoints.iter().find(|it| it.protocol == protocol) else {
         return Err(CliError::Usage(format!(
             "this node has no {protocol} listener: set {COMMAND_CONFIG} to a file with the client properties of an administrator"
@@ -103,7 +103,7 @@ fn own_address(endpoints: &[Endpoint], entrance: &Entrance) -> Result<String, Cl
     };
     Ok(match advertised_host {
         // A certificate is valid for the advertised name. The advertised port may exist only outside a container.
-        Some(host) if entrance.tls.is_some() => format!("{}:{}", host_in_address(host), bound.port()),
+        Some(host) if security.tls.is_some() => format!("{}:{}", host_in_address(host), bound.port()),
         _ if bound.ip().is_unspecified() => format!("{}:{}", Ipv4Addr::LOCALHOST, bound.port()),
         _ => bound.to_string(),
     })

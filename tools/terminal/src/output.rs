@@ -50,13 +50,13 @@ impl ConnectArgs {
     /// Connects. Later confirmations name this cluster.
     pub async fn client(&self) -> Result<Client, CliError> {
         target::set(&format!("Cluster {}", self.bootstrap_server.join(",")), target::PROFILE.get());
-        Ok(Client::connect_by(&self.bootstrap_server, self.entrance()?).await?)
+        Ok(Client::connect_by(&self.bootstrap_server, self.security()?).await?)
     }
 
     /// The TLS and SASL settings of `--command-config`.
-    pub fn entrance(&self) -> Result<jackdaw_client::Entrance, CliError> {
-        let entrance = self.command_config.as_deref().map(jackdaw_client::read_entrance).transpose();
-        Ok(entrance.map_err(CliError::Usage)?.unwrap_or_default())
+    pub fn security(&self) -> Result<jackdaw_client::ClientSecurity, CliError> {
+        let security = self.command_config.as_deref().map(jackdaw_client::read_security).transpose();
+        Ok(security.map_err(CliError::Usage)?.unwrap_or_default())
     }
 }
 

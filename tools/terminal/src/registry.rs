@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::parser::ValueSource;
-use jackdaw_client::Entrance;
+use jackdaw_client::ClientSecurity;
 use jackdaw_client::registry::{Registry, RegistryError, Settings, URL_PROPERTY, URL_VARIABLE};
 
 use crate::duration::Unit;
@@ -35,28 +35,28 @@ fn timeout(text: &str) -> Result<Duration, String> {
 
 /// The content of `--command-config`, which serves both Kafka and the registry. It is read once, because it may be a pipe.
 pub struct ClientConfig {
-    pub entrance: Entrance,
+    pub security: ClientSecurity,
     properties: BTreeMap<String, String>,
 }
 
 impl ClientConfig {
     pub fn read(path: Option<&Path>) -> Result<ClientConfig, CliError> {
         let read = path.map(jackdaw_client::read_connection).transpose().map_err(CliError::Usage)?;
-        let (entrance, properties) = read.unwrap_or_default();
-        Ok(ClientConfig { entrance, properties })
+        let (security, properties) = read.unwrap_or_default();
+        Ok(ClientConfig { security, properties })
     }
 }
 
 impl RegistryArgs {
     /// Checks the settings. The first request connects, and later confirmations name this registry.
-    pub fn open(&self, ClientConfig { entrance, properties }: &ClientConfig) -> Result<Registry, CliError> {
+    pub fn open(&self, ClientConfig { security, properties }: &ClientConfig) -> Result<Registry, CliError> {
         let urls = match &self.schema_registry {
             Some(urls) => urls.clone(),
             None => default_urls(properties)?.ok_or_else(not_configured)?,
         };
         let read = |path: &str| std::fs::read(path).map_err(|error| error.to_string());
         let properties = properties_for(&urls, properties);
-        let settings = Settings::new(&urls, &properties, entrance.login.as_ref(), &read).map_err(CliError::Usage)?;
+        let settings = Settings::new(&urls, &properties, security.login.as_ref(), &read).map_err(CliError::Usage)?;
         let profile = PROFILE.get().filter(|it| has_registry(it, &urls));
         target::set(&format!("Schema Registry {}", settings.public_urls()), profile);
         Ok(Registry::new(settings, self.schema_registry_timeout))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_security::client::{Entrance, Login};
+use jackdaw_security::client::{ClientSecurity, Login};
 
 use super::SourceError;
 use crate::net::tls::Dial;
@@ -30,9 +30,9 @@ const MAX_BOOTSTRAP_BYTES: usize = 4 * 1024 * 1024;
 pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -> Result<PeerConfig, SourceError> {
     let no_files = |_: &str| Err("a mirror reads no files on the brokers; give the store inline, in PEM".to_owned());
     // This may decrypt a key, and read the system's CAs.
-    let entrance = spawn::in_place(|| Entrance::new(properties, no_files));
-    let entrance = entrance.map_err(|error| SourceError::Settings(error.to_string()))?;
-    let login = match entrance.login {
+    let security = spawn::in_place(|| ClientSecurity::new(properties, no_files));
+    let security = security.map_err(|error| SourceError::Settings(error.to_string()))?;
+    let login = match security.login {
         None => None,
         Some(Login::OAuth(endpoint)) if endpoint.tls_options().any(|(name, _)| name.ends_with(".location")) => {
             return Err(SourceError::Settings(
@@ -59,7 +59,7 @@ pub(super) fn peer_config(mirror: &str, properties: &BTreeMap<String, String>) -
         max_in_flight: 1024,
         backoff: Duration::from_millis(50),
         login,
-        tls: entrance.tls.map(|dialer| Arc::new(Dial::to_other_cluster(dialer))),
+        tls: security.tls.map(|dialer| Arc::new(Dial::to_other_cluster(dialer))),
         ..PeerConfig::new(client_id.map_or_else(|| format!("jackdaw-mirror-{mirror}"), str::to_owned))
     })
 }

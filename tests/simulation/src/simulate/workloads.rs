@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use jackdaw_chaos::external::{ChaosClient, DATA_LOSS, attempt};
 use jackdaw_client::topics::NewTopic;
-use jackdaw_client::{Client, ClientError, Connection, Entrance, topic_name};
+use jackdaw_client::{Client, ClientError, ClientSecurity, Connection, topic_name};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::produce_response::PartitionProduceResponse;
@@ -176,7 +176,7 @@ async fn delete_records(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) ->
 async fn watch_metadata(address: String, is_stopping: Rc<Cell<bool>>) -> Option<String> {
     let request = MetadataRequest::default().with_topics(Some(Vec::new()));
     while !is_stopping.get() {
-        if let Ok(connection) = attempt(Connection::open(&address, "metadata", &Entrance::default())).await {
+        if let Ok(connection) = attempt(Connection::open(&address, "metadata", &ClientSecurity::default())).await {
             while let Some(response) = attempt(connection.send(&request)).await.ok().filter(|_| !is_stopping.get()) {
                 if response.brokers.is_empty() {
                     return Some(format!("a Metadata response of {address} has no broker"));

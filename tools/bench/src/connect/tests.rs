@@ -14,7 +14,7 @@ async fn visits(answer: [u8; 10]) -> Result<Histogram<u64>, BenchError> {
     });
     let (bootstrap_server, observe) = (broker.clone(), Observe { broker_pid: None, json: None });
     let args = ConnectArgs { bootstrap_server, command_config: None, count: 5, rate: 100, at_once: 2, observe };
-    let visit = Visit { broker, entrance: Entrance::default(), question: Bytes::from_static(b"?") };
+    let visit = Visit { broker, security: ClientSecurity::default(), question: Bytes::from_static(b"?") };
     by_schedule(&args, &Arc::new(visit), Recorder::default()).await
 }
 

@@ -45,8 +45,8 @@ async fn a_broker_that_goes_away_while_the_client_logs_in_again_has_refused_nobo
         assert_eq!(asked(&mut stream).await.0, SaslHandshakeRequest::KEY);
     };
     let login = Login::With(Credentials::Bearer("a token".into()));
-    let entrance = Entrance { login: Some(login), ..Entrance::default() };
-    let (opened, ()) = tokio::join!(Connection::open(&address, "test", &entrance), broker);
+    let security = ClientSecurity { login: Some(login), ..ClientSecurity::default() };
+    let (opened, ()) = tokio::join!(Connection::open(&address, "test", &security), broker);
     let error = opened.err().unwrap();
     assert!(error.is_retriable(), "{error}");
 }
@@ -81,7 +81,7 @@ async fn an_answer_that_comes_slowly_is_waited_for() {
         stream
     };
     let client = async {
-        let connection = Connection::open(&address, "test", &Entrance::default()).await.unwrap();
+        let connection = Connection::open(&address, "test", &ClientSecurity::default()).await.unwrap();
         connection.send_within(&HeartbeatRequest::default(), Duration::from_millis(1500)).await
     };
     let (answered, _stream) = tokio::join!(client, broker);

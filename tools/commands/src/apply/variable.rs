@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS};
-use jackdaw_client::{Client, Entrance, human};
+use jackdaw_client::{Client, ClientSecurity, human};
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_terminal::output::CliError;
 use jackdaw_terminal::runtime::BoxedWork;
@@ -83,12 +83,12 @@ pub fn limit_to_one_replica(topic: &mut NewTopic) -> bool {
 pub fn create(
     mut pending: Vec<NewTopic>,
     address: String,
-    entrance: Entrance,
+    security: ClientSecurity,
     wait: Duration,
 ) -> BoxedWork<'static, ()> {
     Box::pin(async move {
         let attempt = async || {
-            let client = Client::connect_by(std::slice::from_ref(&address), entrance.clone()).await?.stay();
+            let client = Client::connect_by(std::slice::from_ref(&address), security.clone()).await?.stay();
             attempt(&client, &mut pending).await
         };
         let result = retry(wait, |message| tracing::warn!("{message}"), attempt).await;

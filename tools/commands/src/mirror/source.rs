@@ -28,12 +28,12 @@ pub(super) struct SourceArgs {
 impl SourceArgs {
     /// Connects to the mirror's source, and checks its cluster id.
     pub(super) async fn connect(&self, mirror: &Mirror) -> Result<Client, CliError> {
-        let entrance =
-            self.from_config.as_deref().map(jackdaw_client::read_entrance).transpose().map_err(CliError::Usage)?;
-        if entrance.is_none() && self.from.is_empty() && mirror.security_protocol != "PLAINTEXT" {
-            let security = mirror.security();
+        let security =
+            self.from_config.as_deref().map(jackdaw_client::read_security).transpose().map_err(CliError::Usage)?;
+        if security.is_none() && self.from.is_empty() && mirror.security_protocol != "PLAINTEXT" {
+            let protocol = mirror.security();
             return Err(CliError::Usage(format!(
-                "the source uses {security}: pass its client properties with --from-config"
+                "the source uses {protocol}: pass its client properties with --from-config"
             )));
         }
         let failed = |mut error: ClientError| {
@@ -43,7 +43,7 @@ impl SourceArgs {
             CliError::Failed(format!("the source: {error}"))
         };
         let servers = if self.from.is_empty() { &mirror.bootstrap_servers } else { &self.from };
-        let source = Client::connect_by(servers, entrance.unwrap_or_default()).await.map_err(failed)?;
+        let source = Client::connect_by(servers, security.unwrap_or_default()).await.map_err(failed)?;
         let metadata = source.ask(&MetadataRequest::default().with_topics(Some(Vec::new()))).await.map_err(failed)?;
         let (found, expected) = (metadata.cluster_id.unwrap_or_default(), &mirror.source_cluster_id);
         if found.as_str() != expected {

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_client::{ClientError, Connection, Entrance};
+use jackdaw_client::{ClientError, ClientSecurity, Connection};
 use jackdaw_protocol::messages::{MetadataRequest, Request};
 use jackdaw_terminal::output::visible;
 use tokio::task::JoinSet;
@@ -20,7 +20,7 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Poller {
     bootstrap: Vec<String>,
-    entrance: Arc<Entrance>,
+    security: Arc<ClientSecurity>,
     /// The brokers that responded in the last survey, by address, each with the hash of its response.
     responders: HashMap<String, (Arc<Connection>, u64)>,
     view: View,
@@ -31,9 +31,9 @@ pub(super) struct Poller {
 }
 
 impl Poller {
-    pub(super) fn new(bootstrap: Vec<String>, entrance: Entrance) -> Poller {
-        let (entrance, responders, view) = (Arc::new(entrance), HashMap::new(), View::default());
-        Poller { bootstrap, entrance, responders, view, round: 0, survey_due: true, unreachable: false }
+    pub(super) fn new(bootstrap: Vec<String>, security: ClientSecurity) -> Poller {
+        let (security, responders, view) = (Arc::new(security), HashMap::new(), View::default());
+        Poller { bootstrap, security, responders, view, round: 0, survey_due: true, unreachable: false }
     }
 
     /// The result of the last successful poll; without brokers before the first.
@@ -145,12 +145,12 @@ impl Poller {
 
     fn query(&self, address: String) -> impl Future<Output = Result<(Arc<Connection>, View), ClientError>> + use<> {
         let known = self.responders.get(&address).map(|(connection, _)| Arc::clone(connection));
-        let entrance = Arc::clone(&self.entrance);
+        let security = Arc::clone(&self.security);
         async move {
             let query = async {
                 let connection = match known.filter(|connection| connection.is_open()) {
                     Some(connection) => connection,
-                    None => Arc::new(Connection::open(&address, CLIENT_ID, &entrance).await?),
+                    None => Arc::new(Connection::open(&address, CLIENT_ID, &security).await?),
                 };
                 let request = MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
                 let response = connection.send(&request).await?;
