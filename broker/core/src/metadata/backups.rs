@@ -76,7 +76,7 @@ pub(super) fn remove_ended(image: &mut Image, changed: Option<Uuid>) {
         for (index, partition) in (0..).zip(&topic.partitions) {
             // The offsets of a mirror's copy are its source's.
             if image.mirrors.read_only(id).is_some() {
-                remove(&mut image.tiered, id, index);
+                image.tiered.remove_backup(id, index);
             } else {
                 delete(&mut image.tiered, id, index, partition.leader_epoch);
             }
@@ -84,7 +84,7 @@ pub(super) fn remove_ended(image: &mut Image, changed: Option<Uuid>) {
     }
 }
 
-/// Like [`remove`], but keeps what [`deleted`] returns.
+/// Like [`Tiered::remove_backup`], but keeps what [`deleted`] returns.
 fn delete(tiered: &mut Tiered, topic: Uuid, partition: i32, leader_epoch: i32) {
     if let Some(&Head { generation, log_start, end, last_epoch, .. }) = of(tiered, topic, partition) {
         // After a restore with lost objects, only this bound is known.
@@ -100,14 +100,6 @@ pub(super) fn remove_if_tiered(tiered: &mut Tiered, topic: Uuid, partition: i32)
     if both.is_some_and(|(head, backup)| {
         head.next_offset() >= backup.end || (0..head.last_epoch).contains(&backup.last_epoch)
     }) {
-        remove(tiered, topic, partition);
-    }
-}
-
-/// Uses a generation, so that no upload in flight can extend the removed backup.
-pub(super) fn remove(tiered: &mut Tiered, topic: Uuid, partition: i32) {
-    if let Some(head) = tiered.head_in(topic, Series::Backup(partition)) {
-        let generation = head.generation + u64::from(head.end > 0);
-        tiered.set_backup(topic, partition, Backup::empty(generation, None));
+        tiered.remove_backup(topic, partition);
     }
 }

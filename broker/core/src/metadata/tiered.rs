@@ -195,6 +195,14 @@ impl Tiered {
         self.backups.insert((topic, partition), backup);
     }
 
+    /// Uses a generation, so that no upload in flight can extend the removed backup.
+    pub(super) fn remove_backup(&mut self, topic: Uuid, partition: i32) {
+        if let Some(head) = self.head_in(topic, Series::Backup(partition)) {
+            let generation = head.generation + u64::from(head.end > 0);
+            self.set_backup(topic, partition, Backup::empty(generation, None));
+        }
+    }
+
     /// The existing topics that are or were tiered or backed up.
     pub fn topics(&self) -> impl Iterator<Item = Uuid> {
         self.topics.iter().copied()
@@ -214,7 +222,7 @@ impl Tiered {
             for (partition, _) in (0..).zip(&topic.partitions) {
                 if self.head(topic.id, partition).is_some_and(Head::has_had_records) {
                     // Leaders have followed the tiered records, so their logs may no longer continue the backup.
-                    super::backups::remove(self, topic.id, partition);
+                    self.remove_backup(topic.id, partition);
                 }
                 let generation = self.head(topic.id, partition).map_or(0, |head| head.generation) + 1;
                 self.set_head(topic.id, partition, Head { generation, ..Head::default() });
