@@ -50,12 +50,12 @@ impl Mechanism {
     }
 
     /// The end of the name of Kafka's login module for it.
-    pub fn login_module(self) -> &'static str {
+    pub const fn login_module(self) -> &'static str {
         match self {
             Mechanism::Plain => "PlainLoginModule",
             Mechanism::ScramSha256 | Mechanism::ScramSha512 => "ScramLoginModule",
             Mechanism::OAuthBearer => "OAuthBearerLoginModule",
-            Mechanism::Gssapi => kerberos::LOGIN_MODULE,
+            Mechanism::Gssapi => "Krb5LoginModule",
         }
     }
 

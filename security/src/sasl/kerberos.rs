@@ -6,11 +6,12 @@ pub mod rules;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::Mechanism;
 use super::jaas::Entry;
 use super::jaas::file::system_properties;
 use rules::Rules;
 
-pub const LOGIN_MODULE: &str = "Krb5LoginModule";
+pub const LOGIN_MODULE: &str = Mechanism::Gssapi.login_module();
 pub const SERVICE_NAME: &str = "sasl.kerberos.service.name";
 /// The setting with the keytabs that a mirror may use.
 pub const ALLOWED_KEYTABS: &str = "sasl.kerberos.mirror.allowed.keytabs";

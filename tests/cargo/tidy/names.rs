@@ -101,7 +101,12 @@ const RULES: &[Rule] = &[
             "broker/quorum/src/",
             "tools/checker/src/",
         ],
-        except: &["storage/src/disk/", "broker/core/src/config/sources.rs", "broker/quorum/src/journal.rs"],
+        except: &[
+            "storage/src/disk/",
+            "broker/core/src/config/sources.rs",
+            "broker/core/src/config/sources/files.rs",
+            "broker/quorum/src/journal.rs",
+        ],
         tests_too: false,
         example: ("storage/src/segment.rs", "let file = File::open(path)?;"),
     },
