@@ -188,7 +188,7 @@ impl Broker {
         check_kerberos(&config, &authentication)?;
         // A node that has run before may have dynamic settings that replace those of its file.
         let is_new = log_dirs::known_cluster(&config.log_dirs).is_none();
-        let tls = Arc::new(Tls::load_with(&config, |_| is_new)?);
+        let tls = Arc::new(Tls::load(&config, |_| is_new)?);
         let early = EarlyParts { supervisor: Supervisor::new(clock.clone()), clock, authentication, tls };
         let threads = Threads::start()?;
         let liveness = DedicatedRuntime::start("liveness")?;

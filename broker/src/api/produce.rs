@@ -155,13 +155,10 @@ impl ProduceRun {
     /// Decodes and validates one request, and adds it. Errors in a partition's records go into the response. Returns
     /// the throttle time in milliseconds, during which the connection must not be read. An error is the reason to close the
     /// connection.
-    pub fn add(&mut self, ctx: &Context<'_>, correlation_id: i32, body: Bytes) -> Result<i32, String> {
-        self.add_request(None, 0, ctx, correlation_id, body)
-    }
-
-    /// Like [`ProduceRun::add`], and records `in_flight` in the metrics when the response is ready. `waiting` is the number of
-    /// the connection's earlier requests, outside this `ProduceRun`, that have no response yet.
-    pub(crate) fn add_request(
+    ///
+    /// `in_flight` is recorded in the metrics when the response is ready. `waiting` is the number of the connection's earlier
+    /// requests, outside this `ProduceRun`, that have no response yet.
+    pub(crate) fn add(
         &mut self,
         in_flight: Option<InFlight>,
         waiting: usize,
@@ -370,7 +367,7 @@ impl ProduceRun {
                             Err(reason) => Outgoing::broken(reason),
                         }
                     });
-                    answers.later_for(pending.in_flight, response, 0);
+                    answers.later(pending.in_flight, response, 0);
                 }
                 _ => {
                     let out = answers.place();

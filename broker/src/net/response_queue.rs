@@ -90,24 +90,15 @@ impl Answers {
         }
     }
 
-    /// Queues a pending response.
-    pub fn later(&mut self, answer: LaterAnswer) {
-        self.later_to(answer, 0);
-    }
-
-    /// Queues a pending response that keeps `request_bytes` of its request in memory until it is ready.
-    pub fn later_to(&mut self, answer: LaterAnswer, request_bytes: usize) {
-        self.later_for(None, answer, request_bytes);
-    }
-
-    /// Like [`Answers::later_to`], and records the completion of `request` when the response is ready.
-    pub(crate) fn later_for(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
+    /// Queues a pending response that keeps `request_bytes` of its request in memory until it is ready. The completion of
+    /// `request` is recorded then.
+    pub(crate) fn later(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
         self.push(Slot::Later(answer, request_bytes, request));
     }
 
     /// Queues the response to a request whose future may change state: see [`Answers::blocks_requests`].
     pub(crate) fn later_exclusive(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
-        self.later_for(request, answer, request_bytes);
+        self.later(request, answer, request_bytes);
         self.block_requests();
     }
 

@@ -135,16 +135,11 @@ impl LoggedFailures {
 }
 
 impl Tls {
-    /// Reads the settings and files of all listeners.
+    /// Reads the settings and files of all listeners. One that is not `required` may be unusable until [`Tls::restore`].
     ///
     /// # Errors
-    /// A listener has no usable key or certificate, or there is no thread for handshakes.
-    pub fn load(config: &Config) -> Result<Tls, NoTls> {
-        Tls::load_with(config, |_| true)
-    }
-
-    /// Like [`Tls::load`], but a listener that is not `required` may be unusable for now: see [`Tls::restore`].
-    pub(crate) fn load_with(config: &Config, required: impl Fn(&str) -> bool) -> Result<Tls, NoTls> {
+    /// A required listener has no usable key or certificate, or there is no thread for handshakes.
+    pub(crate) fn load(config: &Config, required: impl Fn(&str) -> bool) -> Result<Tls, NoTls> {
         let complaints = Arc::new(LoggedFailures::default());
         let dialled = [config.inter_broker_listener_name.clone(), config.controller_listener_name()];
         let mut endpoints: HashMap<Arc<str>, Arc<Endpoint>> = HashMap::new();

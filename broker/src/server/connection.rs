@@ -417,7 +417,7 @@ impl Connection {
                     self.answers.block_requests();
                 }
             }
-            Served::Later(answer) => self.answers.later_for(request, answer, frame.size),
+            Served::Later(answer) => self.answers.later(request, answer, frame.size),
             Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
         }
         if pre_auth::is_of_login(row) { self.follow_login() } else { Ok(()) }
@@ -506,7 +506,7 @@ impl Connection {
         };
         let throttle_ms = self
             .run
-            .add_request(Some(request), self.answers.waiting(), &ctx, frame.correlation_id, frame.body)
+            .add(Some(request), self.answers.waiting(), &ctx, frame.correlation_id, frame.body)
             .map_err(|reason| Closing::Request(format!("Produce: {reason}")))?;
         self.pause(throttle_ms);
         Ok(())

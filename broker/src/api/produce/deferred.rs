@@ -99,7 +99,7 @@ impl ProduceRun {
             }
         });
         let answer = async move { task.await.unwrap_or_else(|error| Outgoing::broken(error.to_string())) };
-        answers.later_to(Box::pin(answer), bytes);
+        answers.later(None, Box::pin(answer), bytes);
     }
 
     /// Appends the items that wait for a disk. An item whose request timeout, counted from `deferred_at`, expires before its

@@ -27,7 +27,7 @@ async fn batches_of_a_run_come_to_their_partitions_in_their_order_however_they_a
     let (ctx, mut run) = (test.context(9), ProduceRun::default());
     // The topic has no partition 7.
     for (size, index) in [1, 0, 0, 7, 2, 1, 2, 1].into_iter().enumerate() {
-        run.add(&ctx, 1, request_to(index, size)).unwrap();
+        run.add(None, 0, &ctx, 1, request_to(index, size)).unwrap();
     }
     run.append(test.broker(), 0);
     let offsets: Vec<i64> = run.outcomes.iter().map(|outcome| outcome.base_offset).collect();
@@ -45,7 +45,7 @@ async fn what_took_long_to_compress_has_no_earlier_time_than_what_was_appended_m
     let test = TestBroker::start(&[]).await;
     test.create("t", 1, &[("message.timestamp.type", "LogAppendTime"), ("compression.type", "gzip")]);
     let (ctx, clock, mut run) = (test.context(9), &test.broker().clock, ProduceRun::default());
-    run.add(&ctx, 1, request(limits::HEAVY_BATCH_BYTES)).unwrap();
+    run.add(None, 0, &ctx, 1, request(limits::HEAVY_BATCH_BYTES)).unwrap();
     let compressed = clock.now_ms();
     while clock.now_ms() == compressed {
         std::thread::yield_now();
@@ -65,7 +65,7 @@ async fn a_large_request_is_not_kept_in_memory_while_its_answer_waits() {
     test.create("t", 1, &[]);
     let body = request(2 * limits::READ_BUFFER_BYTES);
     let (ctx, mut run, mut answers) = (test.context(9), ProduceRun::default(), Answers::default());
-    run.add(&ctx, 1, body.clone()).unwrap();
+    run.add(None, 0, &ctx, 1, body.clone()).unwrap();
     run.finish(ctx.broker, ctx.connection, &mut answers).unwrap();
     assert_eq!(answers.waiting(), 1);
     assert!(body.is_unique());
@@ -79,7 +79,7 @@ async fn records_that_waited_for_a_disk_do_not_block_later_requests_until_they_a
     let (ctx, mut run, mut answers) = (test.context(9), ProduceRun::default(), Answers::default());
     for _ in 0..10 {
         let body = request(limits::OUTGOING_BYTES / 8);
-        run.add(&ctx, 1, body.clone()).unwrap();
+        run.add(None, 0, &ctx, 1, body.clone()).unwrap();
         run.finish(ctx.broker, ctx.connection, &mut answers).unwrap();
         assert!(run.waits_for_disk());
         std::future::poll_fn(|cx| run.poll_disk(cx)).await;
@@ -103,7 +103,7 @@ async fn append_late(test: &TestBroker, requests: &[(i16, i32, i64, i32)]) -> Ve
         let request = ProduceRequest::default().with_acks(acks).with_timeout_ms(timeout_ms).with_topic_data(vec![data]);
         let mut body = bytes::BytesMut::new();
         request.encode(&mut body, 9).unwrap();
-        run.add(&ctx, 1, body.freeze()).unwrap();
+        run.add(None, 0, &ctx, 1, body.freeze()).unwrap();
     }
     run.append(test.broker(), clock.now_ms());
     assert_eq!(run.queued.len(), requests.len());

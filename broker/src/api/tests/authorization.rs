@@ -54,7 +54,7 @@ async fn ask(test: &TestBroker, user: &str, row: &Row, version: i16, body: Bytes
     let ctx = Context { broker, connection: &connection, client_id: None, api_key, api_version: version };
     if row.each().is_none() {
         let (mut run, mut answers) = (ProduceRun::default(), Answers::default());
-        run.add(&ctx, 0, body)?;
+        run.add(None, 0, &ctx, 0, body)?;
         run.finish(broker, &connection, &mut answers)?;
         return Ok(answers.into_one().await.into_bytes());
     }

@@ -21,12 +21,16 @@ fn answers_behind_one_that_waits_wait_too_and_keep_their_order() {
     let mut answers = Answers::default();
     put(answers.place(), 1);
     let (done, waits) = oneshot::channel::<()>();
-    answers.later(Box::pin(async move {
-        let _ = waits.await;
-        let mut out = Outgoing::default();
-        put(&mut out, 2);
-        out
-    }));
+    answers.later(
+        None,
+        Box::pin(async move {
+            let _ = waits.await;
+            let mut out = Outgoing::default();
+            put(&mut out, 2);
+            out
+        }),
+        0,
+    );
     put(answers.place(), 3);
     put(answers.place(), 4);
     poll(&mut answers).unwrap();
@@ -41,12 +45,12 @@ fn answers_behind_one_that_waits_wait_too_and_keep_their_order() {
 fn what_waits_behind_an_answer_counts_as_what_may_be_written_does() {
     let mut answers = Answers::default();
     put(answers.place(), 1);
-    answers.later_to(Box::pin(std::future::pending()), 100);
+    answers.later(None, Box::pin(std::future::pending()), 100);
     assert_eq!(answers.bytes(), 109);
     for id in 2..=11 {
         put(answers.place(), id);
     }
-    answers.later_to(Box::pin(std::future::pending()), 1_000);
+    answers.later(None, Box::pin(std::future::pending()), 1_000);
     put(answers.place(), 12);
     assert_eq!((answers.bytes(), answers.waiting()), (9 + 100 + 10 * 9 + 1_000 + 9, 4));
 }
@@ -55,7 +59,8 @@ fn what_waits_behind_an_answer_counts_as_what_may_be_written_does() {
 fn answers_that_become_ready_together_are_taken_as_they_are_written() {
     let mut answers = Answers::default();
     for id in 0..10 {
-        answers.later_to(
+        answers.later(
+            None,
             Box::pin(async move {
                 let mut out = Outgoing::default();
                 put(&mut out, id);
@@ -81,7 +86,7 @@ fn answers_that_become_ready_together_are_taken_as_they_are_written() {
 #[test]
 fn an_answer_that_breaks_closes_the_connection() {
     let mut answers = Answers::default();
-    answers.later(Box::pin(async { Outgoing::broken("why".to_owned()) }));
+    answers.later(None, Box::pin(async { Outgoing::broken("why".to_owned()) }), 0);
     put(answers.place(), 2);
     assert_eq!(poll(&mut answers), Err("why".to_owned()));
     assert!(answers.is_empty(), "none may take its place");
@@ -96,7 +101,7 @@ fn an_eager_response_is_counted_before_its_turn_and_sent_in_order() {
     };
     let mut answers = Answers::default();
     let (done, waits) = oneshot::channel::<Outgoing>();
-    answers.later(Box::pin(async move { waits.await.unwrap() }));
+    answers.later(None, Box::pin(async move { waits.await.unwrap() }), 0);
     for id in [2, 3] {
         answers.later_eager(None, Box::pin(std::future::ready(response(id))), 100);
     }
@@ -113,7 +118,7 @@ fn an_eager_response_is_counted_before_its_turn_and_sent_in_order() {
 #[test]
 fn a_listing_blocks_later_requests_until_it_is_encoded() {
     let mut answers = Answers::default();
-    answers.later(Box::pin(std::future::pending()));
+    answers.later(None, Box::pin(std::future::pending()), 0);
     answers.later_eager(None, Box::pin(std::future::ready(Outgoing::default())), 100);
     answers.block_requests();
     assert!(answers.blocks_requests());
