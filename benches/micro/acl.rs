@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use divan::{Bencher, black_box};
 use jackdaw_broker::Broker;
-use jackdaw_broker::authorizer::{Action, Asker};
+use jackdaw_broker::authorizer::{Action, Requester};
 use jackdaw_broker::start::StartOptions;
 use jackdaw_broker_core::config::{Config, ConfigSources};
 use jackdaw_broker_core::metadata::access::AccessChange;
@@ -83,10 +83,10 @@ fn the_check_of_a_request(bencher: Bencher, users: usize) {
     let records: Vec<Record> = (0..RULES).map(|at| Record::AccessChanged { change: create(at) }).collect();
     runtime.block_on(async { broker.topics.change(|_| (records, ())) }).unwrap();
     let (authorizer, principal) = (broker.authorizer.as_ref().unwrap(), Principal::user("user-7"));
-    let asker = Asker { principal: &principal, host: "10.0.0.2".parse().unwrap(), api_key: 0 };
+    let requester = Requester { principal: &principal, host: "10.0.0.2".parse().unwrap(), api_key: 0 };
     let action = Action { operation: Operation::Write, resource_type: ResourceType::Topic, name: "team-0005.orders" };
-    assert!(authorizer.is_allowed(&broker.topics, asker, action));
-    bencher.bench(|| authorizer.is_allowed(&broker.topics, black_box(asker), black_box(action)));
+    assert!(authorizer.is_allowed(&broker.topics, requester, action));
+    bencher.bench(|| authorizer.is_allowed(&broker.topics, black_box(requester), black_box(action)));
     runtime.block_on(running.stop());
 }
 

@@ -66,7 +66,7 @@ use tokens::Tokens;
 /// What the listeners of this node accept, and what proves it.
 pub struct Authentication {
     clock: Arc<Clock>,
-    doors: BTreeMap<Arc<str>, Arc<Door>>,
+    listeners: BTreeMap<Arc<str>, Arc<ListenerAuth>>,
     /// Users by SCRAM for as long as the cluster has none: they come with the first start.
     first_users: Vec<ScramUser>,
     /// What the metadata will be with them.
@@ -91,9 +91,9 @@ pub struct Authentication {
     pub refused: Counter,
 }
 
-/// What one listener accepts.
-pub struct Door {
-    ways: Vec<EnabledMechanism>,
+/// The SASL mechanisms of one listener.
+struct ListenerAuth {
+    mechanisms: Vec<EnabledMechanism>,
 }
 
 /// One mechanism of a listener.
@@ -112,7 +112,7 @@ impl Authentication {
     /// As the configuration says.
     pub fn new(config: &Config, clock: Arc<Clock>) -> Authentication {
         let mut key_sets: Vec<Arc<KeySet>> = Vec::new();
-        let mut way = |accepted: &Accepted| {
+        let mut enable = |accepted: &Accepted| {
             let keys = match &accepted.tokens {
                 Some(TokenRules::Signed { keys, .. }) => {
                     let known = key_sets.iter().find(|set| set.source == *keys).cloned();
@@ -125,12 +125,10 @@ impl Authentication {
             };
             EnabledMechanism { passwords: Passwords::new(&accepted.users), accepted: accepted.clone(), keys }
         };
-        let doors = config
-            .sasl
-            .listeners
-            .iter()
-            .map(|(name, ways)| (name.clone(), Arc::new(Door { ways: ways.iter().map(&mut way).collect() })));
-        let doors = doors.collect();
+        let listeners = config.sasl.listeners.iter().map(|(name, accepted)| {
+            (name.clone(), Arc::new(ListenerAuth { mechanisms: accepted.iter().map(&mut enable).collect() }))
+        });
+        let listeners = listeners.collect();
         let mut first = Access::default();
         for record in scram_users::first(&Access::default(), &config.sasl.first_users) {
             if let Record::AccessChanged { change } = record {
@@ -139,7 +137,7 @@ impl Authentication {
         }
         Authentication {
             clock,
-            doors,
+            listeners,
             first_users: config.sasl.first_users.clone(),
             first,
             bootstrap_users: BootstrapUsers::new(&config.sasl),
@@ -160,19 +158,20 @@ impl Authentication {
 
     /// The SASL state for the new connection with this id; none if the listener does not use SASL.
     pub fn login(&self, listener: &str, connection: u64) -> Option<Login> {
-        self.doors.get(listener).map(|door| Login::new(door.clone(), connection))
+        self.listeners.get(listener).map(|auth| Login::new(auth.clone(), connection))
     }
 
     /// Checks the library and the keytab of a listener with GSSAPI.
     pub(crate) fn check_kerberos(&self, listener: &str) -> Result<(), String> {
-        let Some(service) = self.doors.get(listener).and_then(|door| door.kerberos()) else { return Ok(()) };
+        let Some(service) = self.listeners.get(listener).and_then(|auth| auth.kerberos()) else { return Ok(()) };
         spawn::in_place(|| jackdaw_kerberos::server::check(&service.keytab))
     }
 
     /// Warns of each listener that has only SCRAM, if the cluster has no SCRAM user.
     pub(crate) fn warn_of_missing_users(&self, access: &Access) {
-        let has_only_scram = |door: &Door| door.names().all(|name| name.starts_with("SCRAM-"));
-        for (listener, _) in self.doors.iter().filter(|(_, door)| has_only_scram(door) && self.users(access).is_empty())
+        let has_only_scram = |auth: &ListenerAuth| auth.names().all(|name| name.starts_with("SCRAM-"));
+        for (listener, _) in
+            self.listeners.iter().filter(|(_, auth)| has_only_scram(auth) && self.users(access).is_empty())
         {
             tracing::warn!(
                 %listener,
@@ -235,23 +234,24 @@ impl Authentication {
     }
 }
 
-impl Door {
-    fn way(&self, mechanism: &str) -> Option<usize> {
-        self.ways.iter().position(|way| way.accepted.mechanism.name() == mechanism)
+impl ListenerAuth {
+    /// The index in `mechanisms` of the one with this name.
+    fn position(&self, mechanism: &str) -> Option<usize> {
+        self.mechanisms.iter().position(|enabled| enabled.accepted.mechanism.name() == mechanism)
     }
 
     /// The names of all mechanisms of this listener.
     fn names(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.ways.iter().map(|way| way.accepted.mechanism.name())
+        self.mechanisms.iter().map(|enabled| enabled.accepted.mechanism.name())
     }
 
     /// `connections.max.reauth.ms` of a mechanism.
     fn session_ms(&self, mechanism: &str) -> Option<u64> {
-        self.ways[self.way(mechanism)?].accepted.session_ms
+        self.mechanisms[self.position(mechanism)?].accepted.session_ms
     }
 
     /// The Kerberos settings, if GSSAPI is enabled.
     fn kerberos(&self) -> Option<&Arc<Service>> {
-        self.ways.iter().find_map(|way| way.accepted.kerberos.as_ref())
+        self.mechanisms.iter().find_map(|enabled| enabled.accepted.kerberos.as_ref())
     }
 }

@@ -20,9 +20,9 @@ pub(crate) const SCHEMA_REGISTRY_KEY: i16 = i16::MIN;
 /// What is shown of a name that a client sent.
 const SHOWN: usize = 255;
 
-/// Who asks, and by which API.
+/// The principal and the address that a request came from, and its API.
 #[derive(Clone, Copy, Debug)]
-pub struct Asker<'a> {
+pub struct Requester<'a> {
     pub principal: &'a Principal,
     pub host: IpAddr,
     pub api_key: i16,
@@ -87,45 +87,52 @@ impl Authorizer {
         (topics.glance(), is_loaded)
     }
 
-    /// Whether the cluster's rules allow that. The audit log has the answer.
-    pub fn is_allowed(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
+    /// Whether the cluster's rules allow that. The audit log records the result.
+    pub fn is_allowed(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
         let (registry, is_loaded) = self.acls(topics);
         let rules = registry.rules();
-        let result = self.judge(rules, is_loaded, asker, action);
-        AuditEntry { asker, action, result, rules }.note();
+        let result = self.judge(rules, is_loaded, requester, action);
+        AuditEntry { requester, action, result, rules }.note();
         result.0
     }
 
     /// The same where the right to do it to the cluster is one to do it to everything in it.
-    pub fn is_allowed_here_or_everywhere(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
+    pub fn is_allowed_here_or_everywhere(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
         let (registry, is_loaded) = self.acls(topics);
         let rules = registry.rules();
         let everywhere = Action { resource_type: ResourceType::Cluster, name: CLUSTER, ..action };
-        let mut result = self.judge(rules, is_loaded, asker, everywhere);
+        let mut result = self.judge(rules, is_loaded, requester, everywhere);
         if !result.0 {
-            result = self.judge(rules, is_loaded, asker, action);
+            result = self.judge(rules, is_loaded, requester, action);
         }
-        AuditEntry { asker, action, result, rules }.note();
+        AuditEntry { requester, action, result, rules }.note();
         result.0
     }
 
-    /// The same for a resource that nobody asked for by its name: one that is left out of an answer was no attempt.
-    pub fn would_allow(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
+    /// Like [`Authorizer::is_allowed`], without the audit log: for a resource that the request did not name.
+    pub fn would_allow(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
         let (registry, is_loaded) = self.acls(topics);
-        self.judge(registry.rules(), is_loaded, asker, action).0
+        self.judge(registry.rules(), is_loaded, requester, action).0
     }
 
     /// Whether that may be done to some resource of a type, whatever its name.
-    pub fn allows_somewhere(&self, topics: &Topics, asker: Asker<'_>, action: Action<'_>) -> bool {
+    pub fn allows_somewhere(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
         // A name that no rule is about: for super users, for rules about all names, and where nobody has made rules.
         let (registry, is_loaded) = self.acls(topics);
         let Action { operation, resource_type, .. } = action;
-        self.judge(registry.rules(), is_loaded, asker, action).0
-            || is_loaded && registry.rules().allows_somewhere(asker.principal, asker.host, operation, resource_type)
+        self.judge(registry.rules(), is_loaded, requester, action).0
+            || is_loaded
+                && registry.rules().allows_somewhere(requester.principal, requester.host, operation, resource_type)
     }
 
-    fn judge(&self, rules: &Index, is_loaded: bool, asker: Asker<'_>, action: Action<'_>) -> AuthorizationResult {
-        let Asker { principal, host, .. } = asker;
+    fn judge(
+        &self,
+        rules: &Index,
+        is_loaded: bool,
+        requester: Requester<'_>,
+        action: Action<'_>,
+    ) -> AuthorizationResult {
+        let Requester { principal, host, .. } = requester;
         if self.is_super_user(principal) {
             return (true, Basis::SuperUser);
         }
@@ -145,14 +152,14 @@ impl Authorizer {
 }
 
 /// Notes in the audit log that somebody changed the rules.
-pub fn tell_change(asker: Asker<'_>, what: &'static str, acl: &Acl) {
-    let (principal, host) = (shown(&asker.principal.to_string()), asker.host);
+pub fn tell_change(requester: Requester<'_>, what: &'static str, acl: &Acl) {
+    let (principal, host) = (shown(&requester.principal.to_string()), requester.host);
     tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} {what} ACL {}", shown(&acl.to_string()));
 }
 
 /// The same of a setting, a quota or a credential: what it is called, and never its value.
-pub fn tell_set(asker: Asker<'_>, what: &'static str, name: &str, whose: &str) {
-    let (principal, host) = (shown(&asker.principal.to_string()), asker.host);
+pub fn tell_set(requester: Requester<'_>, what: &'static str, name: &str, whose: &str) {
+    let (principal, host) = (shown(&requester.principal.to_string()), requester.host);
     let (name, whose) = (shown(name), shown(whose));
     tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} {what} {name} of {whose}");
 }
@@ -165,7 +172,7 @@ pub(crate) fn log_authenticated(principal: &Principal, host: IpAddr, listener: &
 
 /// A line of the audit log, in the form of Kafka's `kafka.authorizer.logger`.
 struct AuditEntry<'a> {
-    asker: Asker<'a>,
+    requester: Requester<'a>,
     action: Action<'a>,
     result: AuthorizationResult,
     rules: &'a Index,
@@ -185,7 +192,7 @@ impl AuditEntry<'_> {
 
 impl fmt::Display for AuditEntry<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Asker { principal, host, api_key } = self.asker;
+        let Requester { principal, host, api_key } = self.requester;
         let api = match api_key {
             SCHEMA_REGISTRY_KEY => "SchemaRegistry".to_owned(),
             _ => guard::api(api_key).map_or_else(|| api_key.to_string(), |api| api.name.to_owned()),
@@ -218,7 +225,7 @@ impl fmt::Display for AuditEntry<'_> {
 impl AuditEntry<'_> {
     /// An ACL that explains the result.
     fn rule(&self) -> Option<&Acl> {
-        let Asker { principal, host, .. } = self.asker;
+        let Requester { principal, host, .. } = self.requester;
         let Action { operation, resource_type, name } = self.action;
         let permission = if self.result.0 { Permission::Allow } else { Permission::Deny };
         self.rules.deciding(permission, principal, host, operation, resource_type, name)

@@ -41,7 +41,7 @@ impl Handler for CreateAclsRequest {
         });
         match changed {
             Err(error) => return refused(&errors::change(&error)),
-            Ok(fresh) => fresh.into_iter().for_each(|acl| authorizer::tell_change(ctx.asker(), "created", acl)),
+            Ok(fresh) => fresh.into_iter().for_each(|acl| authorizer::tell_change(ctx.requester(), "created", acl)),
         }
         let failure = |reason: String| Failure::with(ResponseError::InvalidRequest, reason);
         let failures: Vec<Option<Failure>> = asked.into_iter().map(|asked| asked.err().map(failure)).collect();

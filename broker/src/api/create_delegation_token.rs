@@ -35,19 +35,19 @@ impl Handler for CreateDelegationTokenRequest {
             Ok(created) => created,
             Err(why) => return Reply::Now(refuse(error(why))),
         };
-        let (told, record) = created;
+        let (described, record) = created;
         let changed = ctx.broker.blocking(|| ctx.broker.topics.change(|_| (vec![record], ())));
         if changed.is_ok() {
-            ctx.tell_set("created", &format!("delegation token {}", told.id), &owner.to_string());
+            ctx.tell_set("created", &format!("delegation token {}", described.id), &owner.to_string());
         }
         Reply::Now(match changed {
             Err(error) => refuse(errors::change(&error).error),
             Ok(()) => refused_or_not(0, ctx.api_version, (&owner, &requester))
-                .with_issue_timestamp_ms(told.token.issue_ms)
-                .with_expiry_timestamp_ms(told.token.expiry_ms)
-                .with_max_timestamp_ms(told.token.max_ms)
-                .with_token_id(StrBytes::from_string(told.id))
-                .with_hmac(Bytes::from(told.hmac)),
+                .with_issue_timestamp_ms(described.token.issue_ms)
+                .with_expiry_timestamp_ms(described.token.expiry_ms)
+                .with_max_timestamp_ms(described.token.max_ms)
+                .with_token_id(StrBytes::from_string(described.id))
+                .with_hmac(Bytes::from(described.hmac)),
         })
     }
 }

@@ -38,7 +38,7 @@ impl Handler for DeleteAclsRequest {
         match changed {
             Err(error) => Reply::Now(refused(self.filters.len(), &errors::change(&error))),
             Ok((removed, found)) => {
-                removed.iter().for_each(|acl| authorizer::tell_change(ctx.asker(), "removed", acl));
+                removed.iter().for_each(|acl| authorizer::tell_change(ctx.requester(), "removed", acl));
                 Reply::Now(DeleteAclsResponse::default().with_filter_results(found.into_iter().map(result).collect()))
             }
         }

@@ -14,7 +14,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use super::shared::response_budget::ResponseLimit;
 use super::shared::token::{error, fields, is_allowed, principal};
 use super::{Context, Handler, Reply};
-use crate::authentication::tokens::Told;
+use crate::authentication::tokens::DescribedToken;
 
 const REQUESTER_SINCE: i16 = 3;
 
@@ -36,7 +36,7 @@ impl Handler for DescribeDelegationTokenRequest {
         Reply::Now(match tokens.describe(&image.access.tokens, who, owners.as_deref(), may_see) {
             Err(why) => refused(error(why)),
             Ok(tokens) => {
-                let tokens = tokens.into_iter().map(|told| described(told, ctx.api_version));
+                let tokens = tokens.into_iter().map(|token| described(token, ctx.api_version));
                 match ResponseLimit::new(ctx).collect(tokens) {
                     Ok(tokens) => DescribeDelegationTokenResponse::default().with_tokens(tokens),
                     Err(too_large) => refused(too_large.error()),
@@ -46,7 +46,7 @@ impl Handler for DescribeDelegationTokenRequest {
     }
 }
 
-fn described(Told { id, hmac, token }: Told, version: i16) -> DescribedDelegationToken {
+fn described(DescribedToken { id, hmac, token }: DescribedToken, version: i16) -> DescribedDelegationToken {
     let (kind, name) = fields(&token.owner);
     let renewers = token.renewers.iter().map(|renewer| {
         let (kind, name) = fields(renewer);

@@ -34,7 +34,7 @@ use crate::broker::Broker;
 use crate::clients::{monitor, racks};
 use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::Outgoing;
-use crate::net::response_queue::Answers;
+use crate::net::response_queue::ResponseQueue;
 use crate::partition::traffic::{Cause, Flow};
 use crate::partition::{Acks, Partition, Records, Wakeups, validation};
 
@@ -273,7 +273,7 @@ impl ProduceRun {
         &mut self,
         broker: &Arc<Broker>,
         connection: &Arc<ConnectionInfo>,
-        answers: &mut Answers,
+        responses: &mut ResponseQueue,
     ) -> Result<(), String> {
         let before = self.before.take().and_then(|mut before| (!before.is_over()).then_some(before));
         let is_validated = self.unvalidated.is_empty() || self.validate_at_once(broker);
@@ -287,11 +287,11 @@ impl ProduceRun {
             self.append(broker, now_ms.unwrap_or_else(|| broker.clock.now_ms()));
         }
         if !appends_now || !self.unopened.is_empty() || !self.queued.is_empty() {
-            self.finish_later(before, broker, connection, answers);
+            self.finish_later(before, broker, connection, responses);
             return Ok(());
         }
         self.rejections.end_run();
-        let answered = self.answer(&ResponseEncoder { broker, connection }, answers);
+        let answered = self.answer(&ResponseEncoder { broker, connection }, responses);
         if self.outcomes.capacity() > KEPT_OUTCOMES {
             *self = ProduceRun { rejections: std::mem::take(&mut self.rejections), ..ProduceRun::default() };
             return answered;
@@ -308,7 +308,7 @@ impl ProduceRun {
         answered
     }
 
-    fn answer(&self, asker: &ResponseEncoder<'_>, answers: &mut Answers) -> Result<(), String> {
+    fn answer(&self, encoder: &ResponseEncoder<'_>, responses: &mut ResponseQueue) -> Result<(), String> {
         let _wakeups = Wakeups::delay();
         let (mut topics, mut outcomes) = (&self.topics[..], &self.outcomes[..]);
         let appended = self.last_offsets.iter().zip(&self.epochs);
@@ -337,7 +337,7 @@ impl ProduceRun {
                 0 => {
                     let mut errors = ErrorCounts::default();
                     own_outcomes.iter().for_each(|outcome| errors.add(outcome.error_code));
-                    answers.end_silent(pending.in_flight, errors);
+                    responses.end_silent(pending.in_flight, errors);
                     close_on_error(own_outcomes)?;
                 }
                 _ if !acks.is_empty() => {
@@ -346,7 +346,7 @@ impl ProduceRun {
                     let timeout = if pending.acks == ALL { timeout } else { timeout.max(MIN_DISKLESS_TIMEOUT) };
                     // Only a wait for replication can time out.
                     let deadline = waits_for_others.then(|| Box::pin(tokio::time::sleep(timeout)));
-                    let (broker, connection) = (asker.broker.clone(), asker.connection.clone());
+                    let (broker, connection) = (encoder.broker.clone(), encoder.connection.clone());
                     let response = Box::pin(async move {
                         match deadline {
                             None => acks.ended().await,
@@ -361,19 +361,20 @@ impl ProduceRun {
                             fail(&mut own_outcomes[at], errors::not_durable(&error));
                         }
                         let mut out = Outgoing::default();
-                        let asker = ResponseEncoder { broker: &broker, connection: &connection };
-                        match asker.write(correlation_id, version, &own_topics, &own_outcomes, throttle_ms, &mut out) {
+                        let encoder = ResponseEncoder { broker: &broker, connection: &connection };
+                        match encoder.write(correlation_id, version, &own_topics, &own_outcomes, throttle_ms, &mut out)
+                        {
                             Ok(()) => out,
                             Err(reason) => Outgoing::broken(reason),
                         }
                     });
-                    answers.later(pending.in_flight, response, 0);
+                    responses.later(pending.in_flight, response, 0);
                 }
                 _ => {
-                    let out = answers.place();
+                    let out = responses.place();
                     let start = out.len();
-                    asker.write(correlation_id, version, own_topics, own_outcomes, throttle_ms, out)?;
-                    answers.end(pending.in_flight, start);
+                    encoder.write(correlation_id, version, own_topics, own_outcomes, throttle_ms, out)?;
+                    responses.end(pending.in_flight, start);
                 }
             }
         }

@@ -19,7 +19,7 @@ impl Authentication {
         access: &Access,
         header: &str,
     ) -> Result<(Principal, Option<i64>), String> {
-        let mut mechanisms = self.doors.get(listener).into_iter().flat_map(|it| &it.ways);
+        let mut mechanisms = self.listeners.get(listener).into_iter().flat_map(|it| &it.mechanisms);
         let (scheme, value) = header.split_once(' ').unwrap_or_default();
         if scheme.eq_ignore_ascii_case("Bearer") {
             let found = mechanisms.find_map(|it| Some((it, it.accepted.tokens.as_ref()?)));

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use super::confirm::NO_METADATA;
 use super::scram_credentials::Claim;
 use super::scram_sessions::ScramSession;
-use super::{Authentication, Door, EnabledMechanism};
+use super::{Authentication, EnabledMechanism, ListenerAuth};
 use crate::authorizer::shown;
 
 /// A re-authentication that follows another one sooner is rejected: it could only keep the broker busy.
@@ -75,7 +75,7 @@ pub struct Answer {
 
 /// The login of one connection, on a listener that speaks SASL.
 pub struct Login {
-    door: Arc<Door>,
+    listener: Arc<ListenerAuth>,
     /// The id of the connection.
     connection: u64,
     /// Until when requests are taken, by the coarse clock: 0 before the login.
@@ -116,8 +116,8 @@ enum State {
     Negotiating(kerberos::Exchange),
     /// The client has to prove what it claims.
     Challenged(Challenged, Claim, ScramSession),
-    /// The client was told why its token is not taken, and has to take note.
-    Told(Refusal),
+    /// The client has received the reason for rejecting its bearer token, and must acknowledge it.
+    Rejecting(Refusal),
     /// Another mechanism than before: the next token is refused.
     OtherMechanism(String),
 }
@@ -129,9 +129,9 @@ enum Step {
 }
 
 impl Login {
-    pub(super) fn new(door: Arc<Door>, connection: u64) -> Login {
+    pub(super) fn new(listener: Arc<ListenerAuth>, connection: u64) -> Login {
         Login {
-            door,
+            listener,
             connection,
             open_until_ms: AtomicU64::new(0),
             by_token: AtomicBool::new(false),
@@ -141,7 +141,7 @@ impl Login {
 
     /// The names of the enabled mechanisms.
     pub(crate) fn mechanism_names(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.door.names()
+        self.listener.names()
     }
 
     /// Whether any request may come now.
@@ -178,7 +178,7 @@ impl Login {
 
     /// Whether this frame is a token without a request around it. Clients of Kafka 0.9 begin GSSAPI so, without a handshake.
     pub(crate) fn detect_raw_token(&self, frame: &[u8]) -> bool {
-        if frame.first() == Some(&GSS_TAG) && self.door.kerberos().is_some() {
+        if frame.first() == Some(&GSS_TAG) && self.listener.kerberos().is_some() {
             let mut progress = self.progress.lock();
             if matches!(progress.state, State::Idle) && progress.before.is_none() {
                 progress.state = State::AwaitsTicket;
@@ -195,7 +195,7 @@ impl Login {
 
     /// Verifies that token on another thread, because it needs the keytab and the replay cache. [`Login::take`] uses the result.
     pub(crate) async fn verify_ticket(&self, token: Bytes) {
-        let Some(service) = self.door.kerberos().cloned() else { return };
+        let Some(service) = self.listener.kerberos().cloned() else { return };
         let result = tokio::time::timeout(limits::LOGIN, kerberos::accept(service, token)).await;
         let timed_out =
             |_| Err("the verification timed out: check the disks of the keytab and the replay cache".to_owned());
@@ -238,7 +238,7 @@ impl Login {
         {
             return Err(NotBegun::State);
         }
-        let Some(way) = self.door.way(mechanism) else {
+        let Some(position) = self.listener.position(mechanism) else {
             let shown: String = mechanism.chars().take(40).collect();
             Login::bar(
                 &mut progress,
@@ -253,7 +253,7 @@ impl Login {
                 "SASL mechanism '{mechanism}' requested by client is not supported for re-authentication of mechanism '{before}'"
             )),
             _ if mechanism == Mechanism::Gssapi.name() => State::AwaitsTicket,
-            _ => State::Begun(way),
+            _ => State::Begun(position),
         };
         Ok(())
     }
@@ -270,12 +270,13 @@ impl Login {
         let step = match std::mem::take(&mut progress.state) {
             State::Idle => return Err(self.out_of_turn(&mut progress)),
             State::OtherMechanism(why) => Err(Refusal::told(why)),
-            State::Told(refusal) => Err(refusal),
-            State::Begun(way) => {
-                let mechanism = self.door.ways[way].accepted.mechanism;
+            State::Rejecting(refusal) => Err(refusal),
+            State::Begun(position) => {
+                let enabled = &self.listener.mechanisms[position];
+                let mechanism = enabled.accepted.mechanism;
                 progress.before.get_or_insert((mechanism.name(), 0));
                 progress.user = claimed_user(mechanism, token);
-                self.door.ways[way].first(token, authentication, self.connection)
+                enabled.first(token, authentication, self.connection)
             }
             State::AwaitsTicket => Err(Refusal::silent("the Kerberos ticket was not verified")),
             State::Verified(result) => {
@@ -339,7 +340,7 @@ impl Login {
         let clock = &authentication.clock;
         let now_ms = authentication.monotonic_ms();
         let mechanism = progress.before.map(|(mechanism, _)| mechanism);
-        let session_ms = mechanism.and_then(|mechanism| self.door.session_ms(mechanism));
+        let session_ms = mechanism.and_then(|mechanism| self.listener.session_ms(mechanism));
         let until_expiry = claim.until_ms.map(|until| u64::try_from(until - clock.now_ms()).unwrap_or(0));
         let session_ms = [session_ms, until_expiry].into_iter().flatten().min();
         // As in Kafka, the first re-authentication may come at once: the first token may have been about to expire.
@@ -451,7 +452,7 @@ impl EnabledMechanism {
                 let status = if invalid == Invalid::Scope { "insufficient_scope" } else { "invalid_token" };
                 let told = format!("{{\"status\":\"{status}\"}}");
                 let refusal = Refusal { told: Some(told.clone()), why: format!("invalid token: {invalid}") };
-                Ok(Step::Goes(State::Told(refusal), told.into_bytes()))
+                Ok(Step::Goes(State::Rejecting(refusal), told.into_bytes()))
             }
         }
     }

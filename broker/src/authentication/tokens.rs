@@ -49,9 +49,9 @@ pub enum Refused {
     NoUser,
 }
 
-/// A token with its id and what proves it.
+/// A delegation token with its id and its HMAC, as responses describe it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
+pub struct DescribedToken {
     pub id: String,
     pub hmac: Vec<u8>,
     pub token: DelegationToken,
@@ -134,7 +134,7 @@ impl Tokens {
         renewers: Vec<Principal>,
         lifetime_ms: i64,
         now_ms: i64,
-    ) -> Result<(Told, Record), Refused> {
+    ) -> Result<(DescribedToken, Record), Refused> {
         let key = self.key()?;
         if renewers.iter().chain([&owner]).any(|who| who.kind != jackdaw_security::principal::USER) {
             return Err(Refused::NoUser);
@@ -145,7 +145,7 @@ impl Tokens {
         let token = DelegationToken { owner, requester, renewers, issue_ms: now_ms, expiry_ms, max_ms };
         let id = fresh_id();
         let record = record(&id, Some(token.clone()));
-        Ok((Told { hmac: key.hmac(&id), id, token }, record))
+        Ok((DescribedToken { hmac: key.hmac(&id), id, token }, record))
     }
 
     /// When the token expires from now on. A period of 0 or less is the usual one.
@@ -195,14 +195,16 @@ impl Tokens {
         who: &Principal,
         owners: Option<&[Principal]>,
         may_see: impl Fn(&str, &Principal) -> bool,
-    ) -> Result<Vec<Told>, Refused> {
+    ) -> Result<Vec<DescribedToken>, Refused> {
         let key = self.key()?;
         let owners: Option<HashSet<&Principal>> = owners.map(|owners| owners.iter().collect());
         let is_asked = |token| owners.as_ref().is_none_or(|owners| parties(token).any(|one| owners.contains(one)));
         let is_seen =
             |id: &str, token: &DelegationToken| parties(token).any(|one| one == who) || may_see(id, &token.owner);
         let seen = tokens.iter().filter(|(id, token)| is_asked(token) && is_seen(id, token));
-        Ok(seen.map(|(id, token)| Told { id: id.clone(), hmac: key.hmac(id), token: token.clone() }).collect())
+        Ok(seen
+            .map(|(id, token)| DescribedToken { id: id.clone(), hmac: key.hmac(id), token: token.clone() })
+            .collect())
     }
 
     /// What a login by the token of this id must prove to know. The first one costs some thousand hashes.

@@ -11,14 +11,14 @@ use crate::metrics::requests::{ErrorCounts, InFlight, RequestMetrics};
 use crate::net::outgoing::Outgoing;
 
 /// A future that yields a response which is not ready yet.
-pub(crate) type LaterAnswer = Pin<Box<dyn Future<Output = Outgoing> + Send>>;
+pub(crate) type PendingResponse = Pin<Box<dyn Future<Output = Outgoing> + Send>>;
 
 enum Slot {
     Ready(Outgoing),
     /// A pending response, the bytes of the request that it keeps in memory, and the request's record for the metrics.
-    Later(LaterAnswer, usize, Option<InFlight>),
-    /// Like `Later`, but polled before the earlier responses are ready: see [`Answers::later_eager`].
-    Eager(LaterAnswer, usize, Option<InFlight>),
+    Later(PendingResponse, usize, Option<InFlight>),
+    /// Like `Later`, but polled before the earlier responses are ready: see [`ResponseQueue::later_eager`].
+    Eager(PendingResponse, usize, Option<InFlight>),
 }
 
 impl Slot {
@@ -43,7 +43,7 @@ impl Slot {
 /// The response queue of one connection: the bytes that can be written now, then the responses that are pending or follow a
 /// pending one.
 #[derive(Default)]
-pub struct Answers {
+pub struct ResponseQueue {
     pub(crate) out: Outgoing,
     slots: VecDeque<Slot>,
     /// Bytes of all slots but the last, which may still grow.
@@ -55,13 +55,14 @@ pub struct Answers {
     metrics: Option<Arc<RequestMetrics>>,
 }
 
-impl Answers {
+impl ResponseQueue {
     /// Creates a queue that records its completed requests in `metrics`.
-    pub(crate) fn counted_in(metrics: Arc<RequestMetrics>) -> Answers {
-        Answers { metrics: Some(metrics), ..Answers::default() }
+    pub(crate) fn counted_in(metrics: Arc<RequestMetrics>) -> ResponseQueue {
+        ResponseQueue { metrics: Some(metrics), ..ResponseQueue::default() }
     }
 
-    /// Records the completion of a request whose response was just written to [`Answers::place`], which had `start` bytes before.
+    /// Records the completion of a request whose response was just written to [`ResponseQueue::place`], which had
+    /// `start` bytes before.
     #[inline]
     pub(crate) fn end(&mut self, request: Option<InFlight>, start: usize) {
         let out = match self.slots.back_mut() {
@@ -92,13 +93,18 @@ impl Answers {
 
     /// Queues a pending response that keeps `request_bytes` of its request in memory until it is ready. The completion of
     /// `request` is recorded then.
-    pub(crate) fn later(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
-        self.push(Slot::Later(answer, request_bytes, request));
+    pub(crate) fn later(&mut self, request: Option<InFlight>, response: PendingResponse, request_bytes: usize) {
+        self.push(Slot::Later(response, request_bytes, request));
     }
 
-    /// Queues the response to a request whose future may change state: see [`Answers::blocks_requests`].
-    pub(crate) fn later_exclusive(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
-        self.later(request, answer, request_bytes);
+    /// Queues the response to a request whose future may change state: see [`ResponseQueue::blocks_requests`].
+    pub(crate) fn later_exclusive(
+        &mut self,
+        request: Option<InFlight>,
+        response: PendingResponse,
+        request_bytes: usize,
+    ) {
+        self.later(request, response, request_bytes);
         self.block_requests();
     }
 
@@ -109,8 +115,8 @@ impl Answers {
 
     /// Queues a response whose future may hold a large result. Its size is unknown until it is encoded, so encoding must not wait
     /// for earlier responses, which a client can delay indefinitely.
-    pub(crate) fn later_eager(&mut self, request: Option<InFlight>, answer: LaterAnswer, request_bytes: usize) {
-        self.push(Slot::Eager(answer, request_bytes, request));
+    pub(crate) fn later_eager(&mut self, request: Option<InFlight>, response: PendingResponse, request_bytes: usize) {
+        self.push(Slot::Eager(response, request_bytes, request));
         self.has_eager = true;
     }
 

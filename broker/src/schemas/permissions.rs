@@ -10,7 +10,7 @@ use jackdaw_schemas::api::{self, Permissions};
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
-use crate::authorizer::{Action, Asker, Authorizer, SCHEMA_REGISTRY_KEY};
+use crate::authorizer::{Action, Authorizer, Requester, SCHEMA_REGISTRY_KEY};
 use crate::topics::Topics;
 
 pub(super) struct Caller {
@@ -24,7 +24,7 @@ pub(super) struct SubjectAcls<'a> {
     pub(super) caller: &'a Caller,
 }
 
-type Check = fn(&Authorizer, &Topics, Asker<'_>, Action<'_>) -> bool;
+type Check = fn(&Authorizer, &Topics, Requester<'_>, Action<'_>) -> bool;
 
 impl SubjectAcls<'_> {
     fn check(&self, check: Check, operation: api::Operation, subject: &str) -> bool {
@@ -43,7 +43,7 @@ impl SubjectAcls<'_> {
             _ => Action { operation, resource_type: ResourceType::Topic, name: &format!("{TOPIC}:{subject}") },
         };
         let Caller { principal, host } = self.caller;
-        check(self.authorizer, self.topics, Asker { principal, host: *host, api_key: SCHEMA_REGISTRY_KEY }, action)
+        check(self.authorizer, self.topics, Requester { principal, host: *host, api_key: SCHEMA_REGISTRY_KEY }, action)
     }
 }
 

@@ -37,7 +37,7 @@ use crate::net::backlogs::{PROGRESS_BYTES, UNCOUNTED_BYTES};
 use crate::net::buffers;
 use crate::net::connections::{BUSY, HELD_UP, Refused, Vitals};
 use crate::net::request_budget::Share;
-use crate::net::response_queue::Answers;
+use crate::net::response_queue::ResponseQueue;
 use crate::net::stream::Stream;
 use crate::partition::ClientAccess;
 
@@ -103,7 +103,7 @@ struct Connection {
     /// A request that waits: for earlier Produce requests to be appended, for earlier responses, or for the verification of its
     /// Kerberos ticket.
     postponed: Option<Box<(&'static api::Row, Frame, InFlight)>>,
-    answers: Answers,
+    responses: ResponseQueue,
     /// The memory of unread responses that the registry has counted.
     backlog: usize,
     /// The deadlines for authentication. Set on a SASL listener until the client has authenticated.
@@ -136,7 +136,7 @@ pub(crate) async fn run(
         is_known: vitals.is_known,
         vitals,
         since_read: broker.clock.stopwatch(),
-        answers: Answers::counted_in(broker.requests.clone()),
+        responses: ResponseQueue::counted_in(broker.requests.clone()),
         broker,
         splitter,
         input: BytesMut::new(),
@@ -198,7 +198,7 @@ impl Connection {
             // The delay of each rejection slows down the guessing of passwords.
             pre_auth::until(end, sleep(delay)).await;
         }
-        if self.may_owe_answers(&closing) {
+        if self.may_owe_responses(&closing) {
             pre_auth::until(end, self.take_leave(is_barred)).await;
         } else if matches!(closing, Closing::StaleMetadata | Closing::Refused(_)) {
             // kafkajs tries its next bootstrap server after a reset, but not after an orderly close.
@@ -209,23 +209,23 @@ impl Connection {
 
     /// Whether responses may still be in the queue, the TLS buffer or the socket. Closing a socket that has unread input discards
     /// its unsent output, and unread input is usual after an invalid request.
-    fn may_owe_answers(&self, closing: &Closing) -> bool {
+    fn may_owe_responses(&self, closing: &Closing) -> bool {
         match closing {
             _ if self.vitals.is_evicted.load(Ordering::Relaxed) => false,
             Closing::ByPeer | Closing::Io(_) => false,
             Closing::Frame(_) | Closing::Request(_) => true,
-            _ => !self.answers.is_empty() || self.vitals.stalled_since_ms.load(Ordering::Relaxed) != 0,
+            _ => !self.responses.is_empty() || self.vitals.stalled_since_ms.load(Ordering::Relaxed) != 0,
         }
     }
 
     /// Sends the responses that become ready soon, and closes the connection. With `may_go_first`, the client gets time to close
     /// first: some clients notice a closed connection before its last response, and would miss the reason for their rejection.
     async fn take_leave(&mut self, may_go_first: bool) {
-        let answered = |connection: &mut Self, cx: &mut TaskContext<'_>| match connection.poll_answers(cx) {
-            Ok(()) if !connection.answers.is_empty() => Poll::Pending,
+        let flush = |connection: &mut Self, cx: &mut TaskContext<'_>| match connection.poll_responses(cx) {
+            Ok(()) if !connection.responses.is_empty() => Poll::Pending,
             sent => Poll::Ready(sent.is_ok()),
         };
-        let sent = tokio::time::timeout(limits::LAST_ANSWERS, poll_fn(|cx| answered(self, cx))).await;
+        let sent = tokio::time::timeout(limits::LAST_ANSWERS, poll_fn(|cx| flush(self, cx))).await;
         if sent == Ok(true) && may_go_first {
             let _ = tokio::time::timeout(limits::LINGER, self.read_to_end()).await;
         }
@@ -303,17 +303,17 @@ impl Connection {
     fn has_room(&self) -> bool {
         let most = if self.entry.is_some() { limits::LOGIN_ANSWER_BYTES } else { limits::OUTGOING_BYTES };
         self.pause.is_none()
-            && !self.answers.blocks_requests()
+            && !self.responses.blocks_requests()
             && !self.run.waits_for_disk()
-            && self.answers.waiting() + self.run.len() < limits::IN_FLIGHT_PER_CONNECTION
-            && self.answers.bytes() < most
+            && self.responses.waiting() + self.run.len() < limits::IN_FLIGHT_PER_CONNECTION
+            && self.responses.bytes() < most
             && !self.postponed.as_ref().is_some_and(|postponed| self.awaits_responses(postponed.0, &postponed.1))
     }
 
     /// Whether a request must wait for earlier responses. A large frame never does, because its client could then hold that
     /// memory indefinitely.
     fn awaits_responses(&self, row: &api::Row, frame: &Frame) -> bool {
-        self.answers.waiting() > 0 && row.follows_responses() && frame.size <= limits::READ_BUFFER_BYTES
+        self.responses.waiting() > 0 && row.follows_responses() && frame.size <= limits::READ_BUFFER_BYTES
     }
 
     /// The entry point of every request. The response queue records its completion: see [`crate::metrics::requests`].
@@ -395,29 +395,29 @@ impl Connection {
             api_key: frame.api_key,
             api_version: frame.api_version,
         };
-        let (request, out) = (Some(request), self.answers.place());
+        let (request, out) = (Some(request), self.responses.place());
         let start = out.len();
         match serve(&ctx, frame.correlation_id, frame.body, out) {
             Served::Answered => {
-                self.answers.end(request, start);
+                self.responses.end(request, start);
                 self.take_pause();
                 // Report the backlog now: the next request may block on a coordinator's lock, and hundreds of connections could
                 // hold uncounted responses while they wait for it.
-                if row.is_eager && !self.input.is_empty() && self.answers.may_exceed(UNCOUNTED_BYTES) {
+                if row.is_eager && !self.input.is_empty() && self.responses.may_exceed(UNCOUNTED_BYTES) {
                     self.report_backlog()?;
                 }
             }
-            Served::Silent => self.answers.end_silent(request, ErrorCounts::default()),
-            Served::Later(answer) if row.is_exclusive_in(frame.api_version) => {
-                self.answers.later_exclusive(request, answer, frame.size)
+            Served::Silent => self.responses.end_silent(request, ErrorCounts::default()),
+            Served::Later(response) if row.is_exclusive_in(frame.api_version) => {
+                self.responses.later_exclusive(request, response, frame.size)
             }
-            Served::Later(answer) if row.is_eager && self.answers.waiting() > 0 => {
-                self.answers.later_eager(request, answer, frame.size);
+            Served::Later(response) if row.is_eager && self.responses.waiting() > 0 => {
+                self.responses.later_eager(request, response, frame.size);
                 if row.is_listing {
-                    self.answers.block_requests();
+                    self.responses.block_requests();
                 }
             }
-            Served::Later(answer) => self.answers.later(request, answer, frame.size),
+            Served::Later(response) => self.responses.later(request, response, frame.size),
             Served::Close(reason) => return Err(Closing::Request(format!("{}: {reason}", row.name))),
         }
         if pre_auth::is_of_login(row) { self.follow_login() } else { Ok(()) }
@@ -442,7 +442,7 @@ impl Connection {
             // In GSSAPI the client sends the last token, which gets no response.
             let is_over = login.has_been_open() && login.mechanism() == Some(Mechanism::Gssapi.name());
             if !is_over {
-                self.answers.place().token(&answer.token);
+                self.responses.place().token(&answer.token);
             }
         }
         self.follow_login()
@@ -486,10 +486,10 @@ impl Connection {
             )));
         }
         self.finish_run()?;
-        let out = self.answers.place();
+        let out = self.responses.place();
         let start = out.len();
         api::api_versions::unsupported(frame.correlation_id, out).map_err(Closing::Request)?;
-        self.answers.end(Some(request), start);
+        self.responses.end(Some(request), start);
         Ok(())
     }
 
@@ -506,7 +506,7 @@ impl Connection {
         };
         let throttle_ms = self
             .run
-            .add(Some(request), self.answers.waiting(), &ctx, frame.correlation_id, frame.body)
+            .add(Some(request), self.responses.waiting(), &ctx, frame.correlation_id, frame.body)
             .map_err(|reason| Closing::Request(format!("Produce: {reason}")))?;
         self.pause(throttle_ms);
         Ok(())
@@ -514,7 +514,7 @@ impl Connection {
 
     /// Throttles the connection for the time that its queued responses report to the client.
     fn take_pause(&mut self) {
-        let ms = self.answers.out().take_pause();
+        let ms = self.responses.out().take_pause();
         self.pause(ms);
     }
 
@@ -539,7 +539,7 @@ impl Connection {
         if self.run.is_empty() {
             return Ok(());
         }
-        self.run.finish(&self.broker, &self.info, &mut self.answers).map_err(Closing::Request)
+        self.run.finish(&self.broker, &self.info, &mut self.responses).map_err(Closing::Request)
     }
 
     /// Writes the responses that are ready, and reads. Ready when there may be a request to handle.
@@ -554,8 +554,8 @@ impl Connection {
             return Poll::Ready(Err(barred.into()));
         }
         // TLS may still hold bytes of responses that have left the queue.
-        if !self.answers.is_empty() || self.stream.is_over_tls() {
-            self.poll_answers(cx)?;
+        if !self.responses.is_empty() || self.stream.is_over_tls() {
+            self.poll_responses(cx)?;
         }
         if self.pause.as_mut().is_some_and(|pause| pause.as_mut().poll(cx).is_ready()) {
             self.pause = None;
@@ -584,14 +584,14 @@ impl Connection {
     }
 
     /// Writes responses until none is ready, or the socket is full.
-    fn poll_answers(&mut self, cx: &mut TaskContext<'_>) -> Result<(), Closing> {
+    fn poll_responses(&mut self, cx: &mut TaskContext<'_>) -> Result<(), Closing> {
         loop {
-            let is_all = self.answers.poll_ready(cx, limits::OUTGOING_BYTES).map_err(Closing::Request)?;
+            let is_all = self.responses.poll_ready(cx, limits::OUTGOING_BYTES).map_err(Closing::Request)?;
             self.take_pause();
             self.poll_write(cx)?;
-            if is_all || !self.answers.out().is_empty() {
+            if is_all || !self.responses.out().is_empty() {
                 let has_backlog =
-                    self.backlog > 0 || !self.answers.is_empty() && self.answers.may_exceed(UNCOUNTED_BYTES);
+                    self.backlog > 0 || !self.responses.is_empty() && self.responses.may_exceed(UNCOUNTED_BYTES);
                 if !has_backlog || !self.poll_backlog(cx)? {
                     return Ok(());
                 }
@@ -609,13 +609,13 @@ impl Connection {
         // are encoded only when it is their turn to be sent.
         let is_full =
             self.backlog > limits::OUTGOING_BYTES && self.backlog > self.broker.config().memory.response_bytes;
-        Ok(!is_full && self.answers.poll_eager(cx))
+        Ok(!is_full && self.responses.poll_eager(cx))
     }
 
     /// Reports the memory of unwritten responses to the registry. Fails if this connection is evicted.
     #[cold]
     fn report_backlog(&mut self) -> Result<(), Closing> {
-        let backlog = Some(self.answers.memory()).filter(|bytes| *bytes > UNCOUNTED_BYTES).unwrap_or(0);
+        let backlog = Some(self.responses.memory()).filter(|bytes| *bytes > UNCOUNTED_BYTES).unwrap_or(0);
         if std::mem::replace(&mut self.backlog, backlog) != backlog {
             let (response_bytes, now_ms) = (self.broker.config().memory.response_bytes, self.broker.clock.coarse_ms());
             self.broker.connections.set_backlog(self.info.id, backlog, response_bytes, now_ms);
@@ -627,7 +627,7 @@ impl Connection {
     }
 
     fn poll_write(&mut self, cx: &mut TaskContext<'_>) -> Result<(), Closing> {
-        let out = self.answers.out();
+        let out = self.responses.out();
         let now = self.broker.clock.coarse_ms();
         while !out.is_empty() {
             match self.stream.poll_send(cx, out) {

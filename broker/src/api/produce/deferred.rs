@@ -18,7 +18,7 @@ use super::{AppendKey, ProduceRun, ResponseEncoder, same_partition};
 use crate::api::ConnectionInfo;
 use crate::broker::Broker;
 use crate::net::Outgoing;
-use crate::net::response_queue::Answers;
+use crate::net::response_queue::ResponseQueue;
 use crate::partition::Records;
 use crate::spawn;
 
@@ -58,7 +58,7 @@ impl ProduceRun {
         before: Option<Unfinished>,
         broker: &Arc<Broker>,
         connection: &Arc<ConnectionInfo>,
-        answers: &mut Answers,
+        responses: &mut ResponseQueue,
     ) {
         let (appending, appended) = oneshot::channel::<()>();
         let mut run = std::mem::take(self);
@@ -90,16 +90,16 @@ impl ProduceRun {
             // Free the batches, because the response may wait for a long time and does not need them.
             run.batches.clear();
             drop(appending);
-            let mut answers = Answers::counted_in(broker.requests.clone());
-            let answered = run.answer(&ResponseEncoder { broker: &broker, connection: &connection }, &mut answers);
+            let mut responses = ResponseQueue::counted_in(broker.requests.clone());
+            let answered = run.answer(&ResponseEncoder { broker: &broker, connection: &connection }, &mut responses);
             drop(run);
             match answered {
-                Ok(()) => answers.into_one().await,
+                Ok(()) => responses.into_one().await,
                 Err(reason) => Outgoing::broken(reason),
             }
         });
-        let answer = async move { task.await.unwrap_or_else(|error| Outgoing::broken(error.to_string())) };
-        answers.later(None, Box::pin(answer), bytes);
+        let response = async move { task.await.unwrap_or_else(|error| Outgoing::broken(error.to_string())) };
+        responses.later(None, Box::pin(response), bytes);
     }
 
     /// Appends the items that wait for a disk. An item whose request timeout, counted from `deferred_at`, expires before its

@@ -51,7 +51,7 @@ async fn what_took_long_to_compress_has_no_earlier_time_than_what_was_appended_m
         std::thread::yield_now();
     }
     test.append("t", &[0]);
-    run.finish(ctx.broker, ctx.connection, &mut Answers::default()).unwrap();
+    run.finish(ctx.broker, ctx.connection, &mut ResponseQueue::default()).unwrap();
     let log = test.broker().topics.find("t", 0).unwrap().log();
     let slice = log.read(0, limits::READ_BUFFER_BYTES, true, log.log_end_offset()).unwrap();
     let time = |batch: Result<Batch, _>| batch.unwrap().header().max_timestamp();
@@ -64,10 +64,10 @@ async fn a_large_request_is_not_kept_in_memory_while_its_answer_waits() {
     let test = TestBroker::start(&[]).await;
     test.create("t", 1, &[]);
     let body = request(2 * limits::READ_BUFFER_BYTES);
-    let (ctx, mut run, mut answers) = (test.context(9), ProduceRun::default(), Answers::default());
+    let (ctx, mut run, mut responses) = (test.context(9), ProduceRun::default(), ResponseQueue::default());
     run.add(None, 0, &ctx, 1, body.clone()).unwrap();
-    run.finish(ctx.broker, ctx.connection, &mut answers).unwrap();
-    assert_eq!(answers.waiting(), 1);
+    run.finish(ctx.broker, ctx.connection, &mut responses).unwrap();
+    assert_eq!(responses.waiting(), 1);
     assert!(body.is_unique());
 }
 
@@ -76,16 +76,16 @@ async fn records_that_waited_for_a_disk_do_not_block_later_requests_until_they_a
     let test = TestBroker::start(&[]).await;
     // With `flush.messages=1` every append syncs, so it is always queued for the disk.
     test.create("t", 1, &[("flush.messages", "1")]);
-    let (ctx, mut run, mut answers) = (test.context(9), ProduceRun::default(), Answers::default());
+    let (ctx, mut run, mut responses) = (test.context(9), ProduceRun::default(), ResponseQueue::default());
     for _ in 0..10 {
         let body = request(limits::OUTGOING_BYTES / 8);
         run.add(None, 0, &ctx, 1, body.clone()).unwrap();
-        run.finish(ctx.broker, ctx.connection, &mut answers).unwrap();
+        run.finish(ctx.broker, ctx.connection, &mut responses).unwrap();
         assert!(run.waits_for_disk());
         std::future::poll_fn(|cx| run.poll_disk(cx)).await;
         assert!(body.is_unique());
     }
-    assert!(answers.bytes() < limits::OUTGOING_BYTES);
+    assert!(responses.bytes() < limits::OUTGOING_BYTES);
 }
 
 /// Queues one request for each tuple of acks, timeout, producer id and sequence number. Appends them after 2 ms, and returns

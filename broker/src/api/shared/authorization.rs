@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::api::errors::{self, Failure};
 use crate::api::{ConnectionInfo, Context};
-use crate::authorizer::{self, Action, Asker, Authorizer};
+use crate::authorizer::{self, Action, Authorizer, Requester};
 use crate::broker::Broker;
 use crate::topics::Topic;
 
@@ -22,14 +22,14 @@ impl Context<'_> {
     }
 
     /// Who asks, for the audit log.
-    pub(crate) fn asker(&self) -> Asker<'_> {
-        Asker { principal: self.connection.principal(), host: self.connection.peer.ip(), api_key: self.api_key }
+    pub(crate) fn requester(&self) -> Requester<'_> {
+        Requester { principal: self.connection.principal(), host: self.connection.peer.ip(), api_key: self.api_key }
     }
 
     /// Notes in the audit log that the client `set` or `removed` something that has a name, and whose it is.
     pub(crate) fn tell_set(&self, what: &'static str, name: &str, whose: &str) {
         if self.authorizer().is_some() {
-            authorizer::tell_set(self.asker(), what, name, whose);
+            authorizer::tell_set(self.requester(), what, name, whose);
         }
     }
 
@@ -38,7 +38,7 @@ impl Context<'_> {
     pub fn is_allowed(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.authorizer().is_none_or(|authorizer| {
             let action = Action { operation, resource_type, name };
-            authorizer.is_allowed(&self.broker.topics, self.asker(), action)
+            authorizer.is_allowed(&self.broker.topics, self.requester(), action)
         })
     }
 
@@ -46,7 +46,7 @@ impl Context<'_> {
     pub fn would_be_allowed(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.authorizer().is_none_or(|authorizer| {
             let action = Action { operation, resource_type, name };
-            authorizer.would_allow(&self.broker.topics, self.asker(), action)
+            authorizer.would_allow(&self.broker.topics, self.requester(), action)
         })
     }
 
@@ -97,7 +97,7 @@ impl Context<'_> {
     pub fn is_allowed_here_or_everywhere(&self, operation: Operation, topic: &str) -> bool {
         self.authorizer().is_none_or(|authorizer| {
             let action = Action { operation, resource_type: ResourceType::Topic, name: topic };
-            authorizer.is_allowed_here_or_everywhere(&self.broker.topics, self.asker(), action)
+            authorizer.is_allowed_here_or_everywhere(&self.broker.topics, self.requester(), action)
         })
     }
 
@@ -107,7 +107,7 @@ impl Context<'_> {
             || self.authorizer().is_none_or(|authorizer| {
                 let action =
                     Action { operation: Operation::Write, resource_type: ResourceType::Topic, name: "hardcode" };
-                authorizer.allows_somewhere(&self.broker.topics, self.asker(), action)
+                authorizer.allows_somewhere(&self.broker.topics, self.requester(), action)
             })
     }
 

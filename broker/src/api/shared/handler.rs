@@ -12,6 +12,7 @@ use super::context::Context;
 use super::error_codes::ErrorCodes;
 use super::throttle::{self, Throttled};
 use crate::net::Outgoing;
+use crate::net::response_queue::PendingResponse;
 use crate::topics::Caller;
 
 /// What a handler answers.
@@ -70,7 +71,7 @@ pub enum Served {
     /// Its answer is in `Outgoing`.
     Answered,
     /// Its answer comes.
-    Later(Pin<Box<dyn Future<Output = Outgoing> + Send>>),
+    Later(PendingResponse),
     /// It has no answer.
     Silent,
     /// The connection must be closed.

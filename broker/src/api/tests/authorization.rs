@@ -19,7 +19,7 @@ use super::sample_requests::{Thing, request};
 use crate::api::produce::ProduceRun;
 use crate::api::shared::{forward, local_dispatch, throttle};
 use crate::api::{Authenticated, ConnectionInfo, Context, Row, Serving, TABLE, errors};
-use crate::net::response_queue::Answers;
+use crate::net::response_queue::ResponseQueue;
 use crate::testing::{TestBroker, topic};
 
 const STANDARD: (&str, &str) = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
@@ -53,10 +53,10 @@ async fn ask(test: &TestBroker, user: &str, row: &Row, version: i16, body: Bytes
     let (broker, api_key) = (test.broker(), row.key);
     let ctx = Context { broker, connection: &connection, client_id: None, api_key, api_version: version };
     if row.each().is_none() {
-        let (mut run, mut answers) = (ProduceRun::default(), Answers::default());
+        let (mut run, mut responses) = (ProduceRun::default(), ResponseQueue::default());
         run.add(None, 0, &ctx, 0, body)?;
-        run.finish(broker, &connection, &mut answers)?;
-        return Ok(answers.into_one().await.into_bytes());
+        run.finish(broker, &connection, &mut responses)?;
+        return Ok(responses.into_one().await.into_bytes());
     }
     let begun = local_dispatch::begin(&ctx, row.key, body)?;
     let answer = tokio::time::timeout(PATIENCE, begun.finish()).await;

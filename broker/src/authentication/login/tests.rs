@@ -213,9 +213,9 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
     let now_ms = scene.authentication.clock.now_ms();
     let owner = Principal::user("alice");
     let tokens = scene.authentication.tokens();
-    let (told, record) = tokens.create((owner.clone(), owner.clone()), Vec::new(), 0, now_ms).unwrap();
+    let (described, record) = tokens.create((owner.clone(), owner.clone()), Vec::new(), 0, now_ms).unwrap();
     scene.publish(vec![record]);
-    let password = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, &told.hmac);
+    let password = base64::Engine::encode(&base64::prelude::BASE64_STANDARD, &described.hmac);
     let credentials = |id: &str, mechanism| Credentials::Password {
         mechanism,
         name: id.to_owned(),
@@ -224,15 +224,15 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
     };
     for mechanism in [Mechanism::ScramSha256, Mechanism::ScramSha512] {
         let who = OnceLock::new();
-        let session_ms = scene.enter(&scene.login(), &who, &credentials(&told.id, mechanism)).unwrap();
+        let session_ms = scene.enter(&scene.login(), &who, &credentials(&described.id, mechanism)).unwrap();
         assert!((50_000..=60_000).contains(&session_ms), "{session_ms}");
         assert_eq!(who.get(), Some(&Authenticated { principal: owner.clone(), by_token: true }));
     }
     assert!(scene.enter(&scene.login(), &OnceLock::new(), &credentials("other", Mechanism::ScramSha256)).is_err());
-    let expired = DelegationToken { expiry_ms: now_ms - 1, ..told.token };
-    let change = AccessChange::DelegationToken { id: told.id.clone(), token: Some(expired) };
+    let expired = DelegationToken { expiry_ms: now_ms - 1, ..described.token };
+    let change = AccessChange::DelegationToken { id: described.id.clone(), token: Some(expired) };
     scene.publish(vec![Record::AccessChanged { change }]);
-    let late = scene.enter(&scene.login(), &OnceLock::new(), &credentials(&told.id, Mechanism::ScramSha256));
+    let late = scene.enter(&scene.login(), &OnceLock::new(), &credentials(&described.id, Mechanism::ScramSha256));
     assert!(late.is_err());
 }
 

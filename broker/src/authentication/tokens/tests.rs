@@ -24,10 +24,11 @@ fn apply(access: &mut Access, record: &Record) {
 fn a_token_lives_as_long_as_it_is_renewed_and_no_longer_than_its_greatest_age() {
     let (tokens, mut access) = (tokens(), Access::default());
     let renewers = vec![user("renewer")];
-    let (told, record) = tokens.create((user("alice"), user("admin")), renewers, 2 * DAY, 0).unwrap();
-    assert_eq!((told.token.expiry_ms, told.token.max_ms), (DAY, 2 * DAY));
+    let (described, record) = tokens.create((user("alice"), user("admin")), renewers, 2 * DAY, 0).unwrap();
+    assert_eq!((described.token.expiry_ms, described.token.max_ms), (DAY, 2 * DAY));
     apply(&mut access, &record);
-    let renew = |who, period, now| tokens.renew(&access.tokens, &user(who), (&told.hmac, period), now).map(|it| it.0);
+    let renew =
+        |who, period, now| tokens.renew(&access.tokens, &user(who), (&described.hmac, period), now).map(|it| it.0);
     assert_eq!(renew("alice", 10, 5), Ok(15));
     assert_eq!(renew("renewer", -1, DAY), Ok(2 * DAY));
     assert_eq!(renew("admin", -1, DAY), Err(Refused::NotTheirs));
@@ -42,30 +43,30 @@ fn a_token_lives_as_long_as_it_is_renewed_and_no_longer_than_its_greatest_age() 
 fn no_token_may_become_older_than_is_set() {
     let config = config(&[("delegation.token.secret.key", "key"), ("delegation.token.max.lifetime.ms", "5")]);
     let tokens = Tokens::new(&config.sasl.delegation_tokens);
-    let (told, _) = tokens.create((user("alice"), user("alice")), Vec::new(), DAY, 0).unwrap();
-    assert_eq!((told.token.expiry_ms, told.token.max_ms), (5, 5));
+    let (described, _) = tokens.create((user("alice"), user("alice")), Vec::new(), DAY, 0).unwrap();
+    assert_eq!((described.token.expiry_ms, described.token.max_ms), (5, 5));
 }
 
 #[test]
 fn a_node_with_another_secret_key_knows_no_token_of_this_one() {
     let of = |key| Tokens::new(&config(&[("delegation.token.secret.key", key)]).sasl.delegation_tokens);
     let mut access = Access::default();
-    let (told, record) = of("key").create((user("alice"), user("alice")), Vec::new(), 0, 0).unwrap();
+    let (described, record) = of("key").create((user("alice"), user("alice")), Vec::new(), 0, 0).unwrap();
     apply(&mut access, &record);
-    let renew = |key| of(key).renew(&access.tokens, &user("alice"), (&told.hmac, 10), 5).map(|it| it.0);
+    let renew = |key| of(key).renew(&access.tokens, &user("alice"), (&described.hmac, 10), 5).map(|it| it.0);
     assert_eq!([renew("key"), renew("other")], [Ok(15), Err(Refused::NotFound)]);
 }
 
 #[test]
 fn who_has_no_part_in_a_token_neither_ends_nor_sees_it() {
     let (tokens, mut access) = (tokens(), Access::default());
-    let (told, record) = tokens.create((user("alice"), user("admin")), Vec::new(), 0, 0).unwrap();
+    let (described, record) = tokens.create((user("alice"), user("admin")), Vec::new(), 0, 0).unwrap();
     apply(&mut access, &record);
     let expire = |who, period, hmac| tokens.expire(&access.tokens, &user(who), (hmac, period), 5).map(|it| it.0);
-    assert_eq!(expire("eve", -1, &told.hmac), Err(Refused::NotTheirs));
+    assert_eq!(expire("eve", -1, &described.hmac), Err(Refused::NotTheirs));
     assert_eq!(expire("alice", -1, b"guess"), Err(Refused::NotFound));
-    assert_eq!(expire("alice", 10, &told.hmac), Ok(15));
-    assert_eq!(expire("alice", -1, &told.hmac), Ok(5));
+    assert_eq!(expire("alice", 10, &described.hmac), Ok(15));
+    assert_eq!(expire("alice", -1, &described.hmac), Ok(5));
     let seen = |who: &str, owners: Option<&[Principal]>| {
         tokens.describe(&access.tokens, &user(who), owners, |_, _| false).unwrap().len()
     };

@@ -159,9 +159,9 @@ async fn a_connection_ends_where_the_file_of_the_records_on_it_was_cut() {
 
 #[tokio::test]
 async fn an_unknown_side_holds_its_record_alone_and_rustls_gets_that_once_it_is_whole() {
-    let door = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut peer = TcpStream::connect(door.local_addr().unwrap()).await.unwrap();
-    let mut socket = ReadAhead::taken(door.accept().await.unwrap().0);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let mut socket = ReadAhead::taken(listener.accept().await.unwrap().0);
     let record = [&[22, 3, 3, 0x3f, 0xff][..], &[7; 0x3fff]].concat();
     let (most, last) = record.split_at(record.len() - 1);
     peer.write_all(most).await.unwrap();

@@ -41,9 +41,9 @@ fn now() -> Instant {
 
 /// Serves a client that has sent `requests` and reads nothing, shortly before its deadline. Returns the duration and the client.
 async fn serve(broker: Arc<Broker>, requests: &[u8]) -> (Duration, TcpStream) {
-    let door = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut client = TcpStream::connect(door.local_addr().unwrap()).await.unwrap();
-    let (stream, _) = door.accept().await.unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let (stream, _) = listener.accept().await.unwrap();
     SockRef::from(&client).set_recv_buffer_size(4096).unwrap();
     SockRef::from(&stream).set_send_buffer_size(4096).unwrap();
     client.write_all(requests).await.unwrap();
@@ -97,9 +97,9 @@ fn answers_on_their_way_to_a_slow_client_outlast_a_request_that_nobody_can_read(
     let (_threads, broker, _) = scene();
     let together = Builder::new_current_thread().enable_all().build().unwrap();
     let answers = together.block_on(async {
-        let door = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let mut client = TcpStream::connect(door.local_addr().unwrap()).await.unwrap();
-        let (stream, _) = door.accept().await.unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (stream, _) = listener.accept().await.unwrap();
         let info = info(&stream, None);
         let serving = run(Stream::Plain(stream), info, Arc::default(), broker.broker().clone(), now());
         let asking = async move {
