@@ -125,7 +125,7 @@ pub struct MemberStatus {
     /// The error of the last exchange, if the member rejected a request or sent an invalid response, as after the loss
     /// of its directory.
     pub last_error: Option<String>,
-    /// The latest generation of commands that the member can read; `None` until it has responded to this node.
+    /// The newest version of the command format that the member can read; `None` until it has responded to this node.
     pub reads: Option<u16>,
 }
 

@@ -63,7 +63,7 @@ struct Contact {
     acknowledged_at: Option<Instant>,
     /// The error of the last exchange, if the member rejected the request or sent an invalid response.
     last_error: Option<String>,
-    /// The latest generation of commands that the member can read.
+    /// The newest version of the command format that the member can read.
     reads: Option<u16>,
 }
 
@@ -129,7 +129,7 @@ impl Network {
         self.contacts.lock().get(&id)?.last_error.clone()
     }
 
-    /// The latest generation of commands that a member can read; `None` until it has responded.
+    /// The newest version of the command format that a member can read; `None` until it has responded.
     pub(crate) fn reads(&self, id: u64) -> Option<u16> {
         self.contacts.lock().get(&id)?.reads
     }

@@ -46,7 +46,7 @@ pub struct Options {
     pub evidence: Option<String>,
     /// The `host:port` at which the other nodes reach this one. It is empty for a standalone broker.
     pub address: String,
-    /// The latest generation of commands that this node can read. Every response reports it.
+    /// The newest version of the command format that this node can read. Every response reports it.
     pub reads: u16,
     /// A voter suspects the leader after this time without a heartbeat, and starts an election within another half of
     /// it. It starts one sooner only if the leader has resigned or [exited](crate::Quorum::leader_connection_lost).

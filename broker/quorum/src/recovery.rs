@@ -152,7 +152,7 @@ impl Recovery {
             // The node stopped after it had installed a snapshot, and before it purged the log.
             records.push(Record::Purge(self.last));
         }
-        // The membership comes last, so that a torn write never leaves a working quorum without the commands.
+        // The membership entry is written last, so that after a torn write this node cannot lead with only a part of `commands`.
         let alone = Membership::new(vec![BTreeSet::from([node])], BTreeMap::from([(node, self.peer.clone())]));
         let mut log_id = self.last;
         for payload in commands.into_iter().map(EntryPayload::Normal).chain([EntryPayload::Membership(alone)]) {

@@ -94,7 +94,7 @@ pub(crate) struct Pull {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Response {
     pub(crate) from: (u64, DirectoryId),
-    /// The latest generation of commands that the responding node can read.
+    /// The newest version of the command format that the responding node can read.
     #[serde(default)]
     pub(crate) reads: u16,
     /// The responding node's generation of the quorum.

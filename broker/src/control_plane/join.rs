@@ -218,8 +218,8 @@ pub(crate) fn join(
     }
     let directory_id = log_dirs::fresh_id(log_dirs, directory);
     let transport = Arc::new(QuorumTransport::new(config, tls, cluster_id));
-    // `imported` is not used here, because it is `None` if an interrupted startup has left an empty `quorum/`
-    // directory. A quorum that already has an identity file ignores `seeds`.
+    // A founder with metadata to import forms the quorum alone (`seeds`). This checks `earlier`, because `imported` is `None` if
+    // an interrupted startup has left an empty `quorum/`. On later startups, the quorum has an identity file and ignores `seeds`.
     let has_records = earlier.is_some_and(|earlier| !earlier.is_empty());
     let seeds = has_records && is_founder && !is_alone(config);
     let has_partitions = log_dirs.iter().flat_map(|dir| dir.logs()).any(|log| !is_metadata(&log));

@@ -385,7 +385,7 @@ fn check_sessions(broker: &Broker, now: Duration) -> (Due, Duration) {
         liveness.heartbeats_delayed(now, since);
     }
     let due = liveness.tick(now);
-    // The brokers are marked under the liveness lock, so that their next heartbeat gets no lease.
+    // The liveness lock is still held, so no heartbeat can grant these brokers a lease before their fencing is committed.
     broker.members.fencing.lock().extend(due.fence.iter().copied());
     (due, liveness.wait(now))
 }

@@ -57,8 +57,8 @@ pub struct EndTxn {
 pub(super) struct Transaction {
     /// The part of the state that is stored in `__transaction_state`.
     pub(super) value: TransactionValue,
-    /// The epoch before the last bump, if its producer may continue; otherwise [`NO_EPOCH`]. That producer retries with this
-    /// epoch until it receives the new one. As in Kafka 4.3, this field is not stored.
+    /// The producer epoch before the last bump, or [`NO_EPOCH`] if the bump fenced the producer. The producer retries with this
+    /// epoch until it receives the new one. As in Kafka 4.3, this field is not written to the log.
     last_epoch: i16,
 }
 

@@ -74,8 +74,8 @@ impl Shard {
         self.account.attach(budget);
     }
 
-    /// Frees memory in this shard for a new `id`, which may belong to another shard of the same budget: adopts ids for
-    /// `requester`, and evicts one of its idle ids. Returns whether the id fits or the call made progress.
+    /// Frees budget for a new `id`, which may belong to another shard. Assigns the ownerless ids that `requester` may write to it,
+    /// and then, if `id` does not fit, evicts one of the requester's idle ids. Returns whether `id` fits or a retry may help.
     pub fn release_for(&mut self, requester: Option<Requester<'_>>, id: &str, step: &mut Step) -> bool {
         let has_scanned = requester.is_some_and(|requester| self.adopt(requester));
         self.fits(requester, id) || self.evict_idle(principal_of(requester), id.len(), step) > 0 || has_scanned
