@@ -134,7 +134,7 @@ impl SourceConnection {
             let offsets = match &response {
                 Ok(response) => match response.groups.iter().find(|group| group.group_id == *id) {
                     Some(group) => start_offsets(group, topics),
-                    None => Err(ResponseError::UnknownServerError),
+                    None => Err(ResponseError::NetworkException),
                 },
                 Err(SourceError::Unsupported { .. }) => Err(ResponseError::UnsupportedVersion),
                 Err(_) => Err(ResponseError::NetworkException),
