@@ -9,8 +9,12 @@ const HOUR_MS: i64 = 3_600_000;
 /// An acknowledged record is then on every replica.
 const ON_ALL: (&str, &str) = ("min.insync.replicas", "3");
 
+/// Without write buffers, so that an acknowledged record is in its segment.
 fn options() -> ClusterOptions {
-    ClusterOptions::nodes(3).set("log.retention.check.interval.ms", 20).set("log.cleaner.backoff.ms", 20)
+    ClusterOptions::nodes(3)
+        .set("log.journal.buffer.bytes", 0)
+        .set("log.retention.check.interval.ms", 20)
+        .set("log.cleaner.backoff.ms", 20)
 }
 
 /// The bytes in a replica's segments.

@@ -23,7 +23,9 @@ fn config() -> LogConfig {
 fn round(log: &Log, now_ms: i64, may_remove: &dyn Fn(i64, i64) -> bool) -> Result<Compacted, CompactError> {
     seal(log);
     let dirty = log.compaction_candidate(now_ms, None).unwrap().unwrap();
-    log.compact(&dirty, Some(may_remove), &mut memory(), &mut Free, now_ms)
+    let done = log.compact(&dirty, Some(may_remove), &mut memory(), &mut Free, now_ms)?;
+    log.set_cleaned_offset(done.clean_until)?;
+    Ok(done)
 }
 
 /// Writes a tombstone and a marker without records, whose delete horizon is `NOW + 1000`.
