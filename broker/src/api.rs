@@ -42,13 +42,14 @@ use jackdaw_protocol::messages::{ShareAcknowledgeRequest, ShareFetchRequest};
 use jackdaw_security::acl::Operation::*;
 use jackdaw_security::acl::ResourceType::*;
 
-pub use shared::context::{Authenticated, ConnectionInfo, Context, Serving};
-pub use shared::forward::Forwarded;
-pub use shared::handler::{Handler, Reply, Served, decode};
-pub use shared::row::{GaveWay, Right, Row, Scope, Serve};
-pub use shared::throttle::Throttled;
+pub(crate) use shared::context::Authenticated;
+pub use shared::context::{ConnectionInfo, Context, Serving};
+pub(crate) use shared::forward::Forwarded;
+pub use shared::handler::Served;
+pub(crate) use shared::handler::{Handler, Reply, decode};
+pub use shared::row::{Right, Row, Scope, Serve};
 
-pub use crate::errors;
+pub(crate) use crate::errors;
 use shared::row::{Work, forwarded_row, row};
 
 mod add_offsets_to_txn;
@@ -65,7 +66,7 @@ mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
 mod alter_share_group_offsets;
 mod alter_user_scram_credentials;
-pub mod api_versions;
+pub(crate) mod api_versions;
 mod broker_heartbeat;
 mod broker_registration;
 mod consumer_group_describe;
@@ -122,7 +123,7 @@ mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 mod prepare_handover;
-pub mod produce;
+pub(crate) mod produce;
 mod push_telemetry;
 mod quorum;
 mod read_share_group_state;

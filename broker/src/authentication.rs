@@ -27,13 +27,13 @@
 mod bootstrap;
 pub(crate) mod confirm;
 mod http;
-pub mod keys;
-pub mod login;
+pub(crate) mod keys;
+pub(crate) mod login;
 pub(crate) mod node_credentials;
 mod scram_credentials;
 mod scram_sessions;
-pub mod scram_users;
-pub mod tokens;
+pub(crate) mod scram_users;
+pub(crate) mod tokens;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -58,7 +58,8 @@ use crate::spawn;
 use bootstrap::BootstrapUsers;
 pub(crate) use bootstrap::MetadataState;
 use keys::KeySet;
-pub use login::{Authenticated, Barred, Login};
+pub(crate) use login::Barred;
+pub(crate) use login::{Authenticated, Login};
 use scram_credentials::Seen;
 use scram_sessions::ScramSessions;
 use tokens::Tokens;
@@ -201,7 +202,7 @@ impl Authentication {
     }
 
     /// Time that never jumps, in milliseconds.
-    pub fn monotonic_ms(&self) -> u64 {
+    pub(crate) fn monotonic_ms(&self) -> u64 {
         self.clock.monotonic().as_millis() as u64
     }
 
@@ -211,12 +212,12 @@ impl Authentication {
     }
 
     /// Users that the cluster is to have from its beginning.
-    pub fn first_users(&self) -> &[ScramUser] {
+    pub(crate) fn first_users(&self) -> &[ScramUser] {
         &self.first_users
     }
 
     /// Whether a failure of that kind is the first of that peer for a while: then it is worth a warning.
-    pub fn is_news(&self, peer: IpAddr, kind: &'static str) -> bool {
+    pub(crate) fn is_news(&self, peer: IpAddr, kind: &'static str) -> bool {
         let now = self.clock.coarse_ms();
         let mut complaints = self.complaints.lock();
         if complaints.len() >= REMEMBERED {

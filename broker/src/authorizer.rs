@@ -14,7 +14,7 @@ use jackdaw_security::acl::{Acl, CLUSTER, Index, Operation, Permission, Resource
 use crate::topics::{Registry, Topics};
 
 /// The tracing target of the audit log.
-pub const AUDIT: &str = "audit";
+pub(crate) const AUDIT: &str = "audit";
 /// The API key of requests to the Schema Registry, which have none.
 pub(crate) const SCHEMA_REGISTRY_KEY: i16 = i16::MIN;
 /// What is shown of a name that a client sent.
@@ -97,7 +97,12 @@ impl Authorizer {
     }
 
     /// The same where the right to do it to the cluster is one to do it to everything in it.
-    pub fn is_allowed_here_or_everywhere(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
+    pub(crate) fn is_allowed_here_or_everywhere(
+        &self,
+        topics: &Topics,
+        requester: Requester<'_>,
+        action: Action<'_>,
+    ) -> bool {
         let (registry, is_loaded) = self.acls(topics);
         let rules = registry.rules();
         let everywhere = Action { resource_type: ResourceType::Cluster, name: CLUSTER, ..action };
@@ -110,13 +115,13 @@ impl Authorizer {
     }
 
     /// Like [`Authorizer::is_allowed`], without the audit log: for a resource that the request did not name.
-    pub fn would_allow(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
+    pub(crate) fn would_allow(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
         let (registry, is_loaded) = self.acls(topics);
         self.judge(registry.rules(), is_loaded, requester, action).0
     }
 
     /// Whether that may be done to some resource of a type, whatever its name.
-    pub fn allows_somewhere(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
+    pub(crate) fn allows_somewhere(&self, topics: &Topics, requester: Requester<'_>, action: Action<'_>) -> bool {
         // A name that no rule is about: for super users, for rules about all names, and where nobody has made rules.
         let (registry, is_loaded) = self.acls(topics);
         let Action { operation, resource_type, .. } = action;
@@ -152,13 +157,13 @@ impl Authorizer {
 }
 
 /// Notes in the audit log that somebody changed the rules.
-pub fn tell_change(requester: Requester<'_>, what: &'static str, acl: &Acl) {
+pub(crate) fn tell_change(requester: Requester<'_>, what: &'static str, acl: &Acl) {
     let (principal, host) = (shown(&requester.principal.to_string()), requester.host);
     tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} {what} ACL {}", shown(&acl.to_string()));
 }
 
 /// The same of a setting, a quota or a credential: what it is called, and never its value.
-pub fn tell_set(requester: Requester<'_>, what: &'static str, name: &str, whose: &str) {
+pub(crate) fn tell_set(requester: Requester<'_>, what: &'static str, name: &str, whose: &str) {
     let (principal, host) = (shown(&requester.principal.to_string()), requester.host);
     let (name, whose) = (shown(name), shown(whose));
     tracing::info!(target: AUDIT, "Principal = {principal} from host = {host} {what} {name} of {whose}");

@@ -28,10 +28,10 @@ use crate::metrics::requests::RequestMetrics;
 use crate::metrics::workers::WorkerLoad;
 use crate::mirror::status::MirrorStatuses;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
+use crate::partition::Flusher;
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
-use crate::partition::{Flusher, Reader};
 use crate::schemas::state::Schemas;
 use crate::share::calls::ShareCalls;
 use crate::share::coordinator::ShareStates;
@@ -179,30 +179,30 @@ impl Broker {
 
     /// Whether only nodes of the cluster come to a listener of that name: it is a controller's, or one that brokers have for
     /// themselves.
-    pub fn is_for_nodes(&self, listener: &str) -> bool {
+    pub(crate) fn is_for_nodes(&self, listener: &str) -> bool {
         let config = self.config();
         let inter_broker = config.inter_broker_listener_name == listener && config.listeners.len() > 1;
         inter_broker || self.serving(listener) == Serving::Controller
     }
 
     /// Whether other brokers come to a listener of that name as well as clients.
-    pub fn is_also_for_nodes(&self, listener: &str) -> bool {
+    pub(crate) fn is_also_for_nodes(&self, listener: &str) -> bool {
         self.config().inter_broker_listener_name == listener && self.topics.image().brokers.len() > 1
     }
 
     /// Whether a request's client id is that of another broker of the cluster.
-    pub fn is_name_of_node(&self, client_id: &str) -> bool {
+    pub(crate) fn is_name_of_node(&self, client_id: &str) -> bool {
         let id = client_id.strip_prefix(BROKER_PREFIX).and_then(|id| id.parse::<i32>().ok());
         id.is_some_and(|id| id != self.node_id() && self.topics.image().brokers.contains_key(&id))
     }
 
     /// The sync threads, one per log directory.
-    pub fn flushers(&self) -> &[Arc<Flusher>] {
+    pub(crate) fn flushers(&self) -> &[Arc<Flusher>] {
         &self.flushers
     }
 
     /// `max.connections` and `max.connections.per.ip` for an address.
-    pub fn connection_limits(&self, address: IpAddr) -> (usize, usize) {
+    pub(crate) fn connection_limits(&self, address: IpAddr) -> (usize, usize) {
         let config = self.config();
         let per_address = if config.max_connections_per_ip_overrides.is_empty() {
             config.max_connections_per_ip
@@ -215,12 +215,7 @@ impl Broker {
 
     /// Runs blocking work after another thread has taken over this worker's tasks. Each call occupies a thread of the blocking
     /// pool, so the number of concurrent callers must be bounded. Waits for a data disk belong in `partition::disk_queue`.
-    pub fn blocking<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub(crate) fn blocking<T>(&self, work: impl FnOnce() -> T) -> T {
         spawn::in_place(work)
-    }
-
-    /// Reads from the disk on one of a bounded number of threads.
-    pub async fn cold_reads(&self, work: impl FnOnce() + Send + 'static) {
-        self.cold_reads.permits(None).run(Reader::Consumer, work).await;
     }
 }

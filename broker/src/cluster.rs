@@ -5,11 +5,11 @@
 //! - `metadata_cache`: the encoded topics of large Metadata responses.
 //! - `state`: the state that `control_plane` works with.
 
-pub mod channel;
+pub(crate) mod channel;
 pub(crate) mod dedicated_runtime;
 pub(crate) mod metadata_cache;
 pub(crate) mod preflight;
-pub mod state;
+pub(crate) mod state;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::topics::MetadataQuorum;
 
 /// A controller, and where it is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Controller {
+pub(crate) struct Controller {
     /// Its `node.id`.
     pub id: i32,
     /// Its controller listener, `host:port`; none where it has none, as a node alone.
@@ -102,13 +102,13 @@ impl Cluster {
     }
 
     /// Whether this node decides, and everything committed before its leadership is applied here.
-    pub fn is_active_controller(&self) -> bool {
+    pub(crate) fn is_active_controller(&self) -> bool {
         let leadership = self.leadership.borrow();
         leadership.ready && leadership.leader == u64::try_from(self.node_id).ok()
     }
 
     /// Who decides; none while that is being found out.
-    pub fn active_controller(&self) -> Option<Controller> {
+    pub(crate) fn active_controller(&self) -> Option<Controller> {
         let id = i32::try_from(self.leadership.borrow().leader?).ok()?;
         Some(Controller { id, address: self.voters().remove(&id) })
     }

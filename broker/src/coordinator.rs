@@ -62,15 +62,15 @@ pub(crate) mod shards;
 pub(crate) mod summaries;
 mod timers;
 mod topic;
-pub mod transactions;
+pub(crate) mod transactions;
 pub(crate) mod verification_state;
 
 #[cfg(test)]
 mod tests;
 
-pub use committed::{CommittedOffset, CommittedOffsets, FetchedOffsets};
-pub(crate) use groups::NO_PRINCIPAL;
-pub use groups::{Groups, TransactionalError, TransactionalProducer, Verdicts};
-pub use outcome::Outcome;
-pub use topic::{coordinators_topic, offsets_topic};
-pub use transactions::{NotAdded, Transactions, missing};
+pub(crate) use committed::{CommittedOffset, CommittedOffsets};
+pub(crate) use groups::{Groups, NO_PRINCIPAL, TransactionalError, TransactionalProducer, Verdicts};
+pub(crate) use outcome::Outcome;
+pub(crate) use topic::coordinators_topic;
+pub(crate) use transactions::Transactions;
+pub(crate) use transactions::{NotAdded, missing};

@@ -73,7 +73,7 @@ pub(crate) fn reason(code: i16, message: Option<String>) -> String {
 }
 
 /// That a client may not do what it asked for, in Kafka's words.
-pub fn denied(resource_type: ResourceType) -> Failure {
+pub(crate) fn denied(resource_type: ResourceType) -> Failure {
     let (error, message) = match resource_type {
         ResourceType::Topic => (ResponseError::TopicAuthorizationFailed, "Topic authorization failed."),
         ResourceType::Group => (ResponseError::GroupAuthorizationFailed, "Group authorization failed."),
@@ -89,7 +89,7 @@ pub fn denied(resource_type: ResourceType) -> Failure {
 }
 
 /// What is wrong with a produced batch.
-pub fn batch(error: &BatchError) -> Failure {
+pub(crate) fn batch(error: &BatchError) -> Failure {
     let code = match error {
         BatchError::TooShort(_) | BatchError::BadCrc { .. } => ResponseError::CorruptMessage,
         BatchError::BadMagic(_) | BatchError::BadLength { .. } | BatchError::BadCount { .. } => {
@@ -102,7 +102,7 @@ pub fn batch(error: &BatchError) -> Failure {
 }
 
 /// Why the records of a batch are not taken.
-pub fn intake(error: &IntakeError) -> Failure {
+pub(crate) fn intake(error: &IntakeError) -> Failure {
     let code = match error {
         IntakeError::Malformed(_) => ResponseError::InvalidRecord,
         IntakeError::Unpacked { .. } | IntakeError::Repacked { .. } => ResponseError::MessageTooLarge,
@@ -163,7 +163,7 @@ pub(crate) fn for_message_set_client(code: i16) -> i16 {
 }
 
 /// Why a batch was not appended.
-pub fn append(error: &AppendError) -> Failure {
+pub(crate) fn append(error: &AppendError) -> Failure {
     let code = match error {
         AppendError::OutOfOrderSequence { .. } => ResponseError::OutOfOrderSequenceNumber,
         AppendError::InvalidProducerEpoch { .. } => ResponseError::InvalidProducerEpoch,
@@ -182,7 +182,7 @@ pub fn append(error: &AppendError) -> Failure {
 }
 
 /// Why a read gave nothing.
-pub fn read(error: &ReadError) -> Failure {
+pub(crate) fn read(error: &ReadError) -> Failure {
     match error {
         ReadError::OutOfRange { .. } => Failure::with(ResponseError::OffsetOutOfRange, error.to_string()),
         ReadError::NotLocal { .. } => Failure::with(ResponseError::KafkaStorageError, error.to_string()),
@@ -193,7 +193,7 @@ pub fn read(error: &ReadError) -> Failure {
 }
 
 /// What the disk's failure means to a client. The path stays in our log: clients learn the kind of failure only.
-pub fn storage(error: &StorageError) -> Failure {
+pub(crate) fn storage(error: &StorageError) -> Failure {
     match error {
         StorageError::Deleted { .. } => Failure::from(ResponseError::UnknownTopicOrPartition),
         // To be asked again: it is served, from another directory.
@@ -211,7 +211,7 @@ pub fn storage(error: &StorageError) -> Failure {
 }
 
 /// Why a durable ack cannot be given.
-pub fn not_durable(error: &NotDurable) -> Failure {
+pub(crate) fn not_durable(error: &NotDurable) -> Failure {
     match error {
         NotDurable::Storage(error) => storage(error),
         NotDurable::Stopping | NotDurable::NotLeader | NotDurable::CutOff => {
@@ -225,7 +225,7 @@ pub fn not_durable(error: &NotDurable) -> Failure {
 }
 
 /// Why a request is not for this replica.
-pub fn not_served(error: &NotServed) -> ResponseError {
+pub(crate) fn not_served(error: &NotServed) -> ResponseError {
     match error {
         NotServed::NotLeader { .. } => ResponseError::NotLeaderOrFollower,
         NotServed::FencedEpoch { .. } => ResponseError::FencedLeaderEpoch,
@@ -257,7 +257,7 @@ pub(crate) fn read_failure(failure: &ReadFailure) -> i16 {
 }
 
 /// Why a partition cannot be had.
-pub fn find(error: FindError) -> ResponseError {
+pub(crate) fn find(error: FindError) -> ResponseError {
     match error {
         FindError::UnknownTopic | FindError::UnknownPartition => ResponseError::UnknownTopicOrPartition,
         FindError::Offline => ResponseError::KafkaStorageError,
@@ -266,7 +266,7 @@ pub fn find(error: FindError) -> ResponseError {
 }
 
 /// Why a topic was not created.
-pub fn create_topic(error: &CreateTopicError) -> Failure {
+pub(crate) fn create_topic(error: &CreateTopicError) -> Failure {
     let code = match error {
         CreateTopicError::InvalidName(_) | CreateTopicError::Collides { .. } => ResponseError::InvalidTopicException,
         CreateTopicError::AlreadyExists { .. } => ResponseError::TopicAlreadyExists,
@@ -282,7 +282,7 @@ pub fn create_topic(error: &CreateTopicError) -> Failure {
 }
 
 /// Why a partition is not moved to another log directory.
-pub fn move_partition(error: &MoveError) -> ResponseError {
+pub(crate) fn move_partition(error: &MoveError) -> ResponseError {
     match error {
         MoveError::UnknownPartition => ResponseError::UnknownTopicOrPartition,
         MoveError::Offline | MoveError::DirOffline(_) => ResponseError::KafkaStorageError,
@@ -296,7 +296,7 @@ pub fn move_partition(error: &MoveError) -> ResponseError {
 }
 
 /// Why partitions were not added.
-pub fn add_partitions(error: &AddPartitionsError) -> Failure {
+pub(crate) fn add_partitions(error: &AddPartitionsError) -> Failure {
     let code = match error {
         AddPartitionsError::UnknownTopic => ResponseError::UnknownTopicOrPartition,
         AddPartitionsError::SameCount(_) | AddPartitionsError::NotAnIncrease { .. } => ResponseError::InvalidPartitions,
@@ -309,7 +309,7 @@ pub fn add_partitions(error: &AddPartitionsError) -> Failure {
 }
 
 /// Why a topic was not deleted.
-pub fn delete_topic(error: &DeleteTopicError) -> Failure {
+pub(crate) fn delete_topic(error: &DeleteTopicError) -> Failure {
     let code = match error {
         DeleteTopicError::UnknownTopicId => ResponseError::UnknownTopicId,
         DeleteTopicError::Storage(error) => return not_changed(error),
@@ -330,7 +330,7 @@ pub(crate) fn deleted_topic(error: &DeletedTopicError) -> Failure {
 }
 
 /// Why a broker is not registered.
-pub fn registration(error: &RegistrationError) -> Failure {
+pub(crate) fn registration(error: &RegistrationError) -> Failure {
     let code = match error {
         RegistrationError::Duplicate { .. } => ResponseError::DuplicateBrokerRegistration,
         RegistrationError::OtherCluster { .. } => ResponseError::InconsistentClusterId,
@@ -343,7 +343,7 @@ pub fn registration(error: &RegistrationError) -> Failure {
 }
 
 /// Why a request of a broker is not of its registered life.
-pub fn broker_epoch(error: BrokerEpochError) -> Failure {
+pub(crate) fn broker_epoch(error: BrokerEpochError) -> Failure {
     let code = match error {
         BrokerEpochError::NotRegistered { .. } => ResponseError::BrokerIdNotRegistered,
         BrokerEpochError::Stale { .. } => ResponseError::StaleBrokerEpoch,
@@ -364,12 +364,12 @@ fn cause(cause: NotChangedCause) -> ResponseError {
 }
 
 /// Why the metadata was not changed.
-pub fn change(error: &ChangeError) -> Failure {
+pub(crate) fn change(error: &ChangeError) -> Failure {
     Failure::with(cause(error.cause()), error.to_string())
 }
 
 /// The same, shared by several answers.
-pub fn not_changed(error: &NotChanged) -> Failure {
+pub(crate) fn not_changed(error: &NotChanged) -> Failure {
     Failure::with(cause(error.cause), error.message.clone())
 }
 
@@ -407,7 +407,7 @@ pub(crate) fn read_only(error: &ReadOnly) -> Failure {
 }
 
 /// Why the voters are as they were.
-pub fn membership(error: &MembershipError) -> Failure {
+pub(crate) fn membership(error: &MembershipError) -> Failure {
     let code = match error {
         MembershipError::NotLeader { .. } | MembershipError::Fatal(_) => ResponseError::NotLeaderOrFollower,
         MembershipError::TimedOut { .. } | MembershipError::Behind { .. } | MembershipError::Busy => {
@@ -424,7 +424,7 @@ pub fn membership(error: &MembershipError) -> Failure {
 }
 
 /// Why no leader was elected.
-pub fn elect(error: &ElectError) -> Failure {
+pub(crate) fn elect(error: &ElectError) -> Failure {
     let code = match error {
         ElectError::UnknownTopic(_) | ElectError::UnknownPartition { .. } => ResponseError::UnknownTopicOrPartition,
         ElectError::NotNeeded => ResponseError::ElectionNotNeeded,
@@ -435,7 +435,7 @@ pub fn elect(error: &ElectError) -> Failure {
 }
 
 /// Why a partition is not reassigned.
-pub fn reassign(error: &ReassignError) -> Failure {
+pub(crate) fn reassign(error: &ReassignError) -> Failure {
     let code = match error {
         ReassignError::UnknownTopic(_) | ReassignError::UnknownPartition { .. } => {
             ResponseError::UnknownTopicOrPartition
@@ -448,7 +448,7 @@ pub fn reassign(error: &ReassignError) -> Failure {
 }
 
 /// Why records were not deleted.
-pub fn delete_records(error: &DeleteRecordsError) -> Failure {
+pub(crate) fn delete_records(error: &DeleteRecordsError) -> Failure {
     match error {
         DeleteRecordsError::OutOfRange { .. } => Failure::with(ResponseError::OffsetOutOfRange, error.to_string()),
         DeleteRecordsError::Storage(error) => storage(error),
@@ -456,7 +456,7 @@ pub fn delete_records(error: &DeleteRecordsError) -> Failure {
 }
 
 /// Why a group request was refused.
-pub fn group(error: &GroupError) -> Failure {
+pub(crate) fn group(error: &GroupError) -> Failure {
     let code = match error {
         GroupError::LoadInProgress => ResponseError::CoordinatorLoadInProgress,
         GroupError::TooManyGroups => ResponseError::GroupMaxSizeReached,
@@ -505,7 +505,7 @@ pub(crate) fn share_state(error: &StateError) -> Failure {
 }
 
 /// Why a request about a transaction was refused.
-pub fn transaction(error: &TxnError) -> Failure {
+pub(crate) fn transaction(error: &TxnError) -> Failure {
     let code = match error {
         // The runtime gets the id itself.
         TxnError::LoadInProgress | TxnError::NeedsProducerId => ResponseError::CoordinatorLoadInProgress,
@@ -525,7 +525,7 @@ pub fn transaction(error: &TxnError) -> Failure {
     Failure::with(code, error.to_string())
 }
 /// Why a partition is not part of a transaction.
-pub fn not_added(error: &NotAdded) -> ResponseError {
+pub(crate) fn not_added(error: &NotAdded) -> ResponseError {
     match error {
         NotAdded::Rejected(error) => transaction(error).error,
         NotAdded::NoPartition(error) => *error,

@@ -21,26 +21,26 @@
 //! Files are opened through `jackdaw_storage`, and the time comes from [`jackdaw_broker_core::clock`].
 
 pub mod api;
-pub mod authentication;
+mod authentication;
 pub mod authorizer;
 mod balancer;
-pub mod broker;
+mod broker;
 mod budgets;
-pub mod cleaner;
+mod cleaner;
 mod clients;
-pub mod cluster;
+mod cluster;
 mod control_plane;
-pub mod coordinator;
+mod coordinator;
 mod diskless;
-pub mod errors;
+mod errors;
 mod http;
 pub mod loggers;
-pub mod metrics;
+mod metrics;
 mod mirror;
 pub mod net;
 pub mod partition;
 pub mod peer;
-pub mod replication;
+mod replication;
 mod schemas;
 mod server;
 mod share;

@@ -26,7 +26,7 @@ use prometheus_client::registry::{Registry, Unit};
 
 /// What a group loses, or may lose, in one partition.
 #[derive(Clone, Debug)]
-pub struct AtRisk {
+pub(crate) struct AtRisk {
     /// The group.
     pub group: Arc<str>,
     /// The topic.
@@ -94,7 +94,7 @@ struct RetentionState {
 
 impl Metrics {
     /// Retention dropped a segment.
-    pub fn segment_deleted(&self, reason: Reason, bytes: u32) {
+    pub(crate) fn segment_deleted(&self, reason: Reason, bytes: u32) {
         let reason = match reason {
             Reason::LogStart => Why::log_start,
             Reason::Size => Why::size,
@@ -105,7 +105,7 @@ impl Metrics {
     }
 
     /// Retention deleted records that a group had not consumed.
-    pub fn records_lost(&self, group: &str, topic: &str, partition: i32, records: i64) {
+    pub(crate) fn records_lost(&self, group: &str, topic: &str, partition: i32, records: i64) {
         let records = u64::try_from(records).unwrap_or(0);
         let labels = GroupPartition { group: group_label(group), topic: topic.to_owned(), partition };
         if let Some(counter) = self.lost_records.get(&labels) {
@@ -121,7 +121,7 @@ impl Metrics {
     }
 
     /// A round of retention ended: what is near its end and not consumed, and the bytes that are held, by partition.
-    pub fn retention_round(&self, mut at_risk: Vec<AtRisk>, mut held: Vec<(Arc<str>, i32, u64)>) {
+    pub(crate) fn retention_round(&self, mut at_risk: Vec<AtRisk>, mut held: Vec<(Arc<str>, i32, u64)>) {
         at_risk.truncate(limits::METRIC_SERIES);
         held.truncate(limits::METRIC_SERIES);
         *self.retention.lock() = RetentionState { at_risk, held };

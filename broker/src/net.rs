@@ -18,8 +18,9 @@ pub(crate) mod stream;
 pub(crate) mod tls;
 mod unsent;
 
-pub use connections::{Registry, Software};
-pub use hosts::{is_at, is_known};
+pub use connections::Registry;
+pub(crate) use connections::Software;
+pub(crate) use hosts::{is_at, is_known};
 pub use outgoing::Outgoing;
 pub use request_budget::RequestBudget;
 pub use tls::{Dial, NoTls, Tls};

@@ -50,7 +50,7 @@ mod role;
 mod role_change;
 mod settings;
 mod stall;
-pub mod throttle;
+pub(crate) mod throttle;
 pub(crate) mod traffic;
 mod undeletion;
 pub(crate) mod validation;
@@ -69,7 +69,7 @@ use uuid::Uuid;
 
 use ack_waiters::Waits;
 pub(crate) use acks::Acks;
-pub use acks::NotDurable;
+pub(crate) use acks::NotDurable;
 use blocking::Gate;
 pub(crate) use blocking::{Records, tend};
 use disk_queue::Appending;
@@ -84,13 +84,15 @@ use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
 pub use location::LogRef;
 pub(crate) use removal::{RemovalLimits, resume};
+pub use role::NotServed;
 use role::Role;
-pub use role::{NotServed, ReplicaRefused, RoleTask};
+pub(crate) use role::{ReplicaRefused, RoleTask};
 use settings::BatchSettings;
 pub(crate) use stall::AppendMutex;
 use traffic::{Flow, Traffic};
 pub(crate) use view::ClientAccess;
-pub use view::{BrokerView, Brokers, IsrRequest, View};
+pub(crate) use view::IsrRequest;
+pub use view::{BrokerView, Brokers, View};
 pub(crate) use wakeups::Wakeups;
 pub(crate) use workers::Workers;
 
@@ -269,7 +271,7 @@ impl Partition {
     }
 
     /// The sync threads of the directory that the log is in.
-    pub fn flusher(&self) -> Arc<Flusher> {
+    pub(crate) fn flusher(&self) -> Arc<Flusher> {
         self.location.load().flusher.clone()
     }
 
@@ -280,7 +282,7 @@ impl Partition {
 
     /// Switches the partition to a copy of its log in another directory. The copy must be complete, and the caller must block
     /// appends to the old log during this call.
-    pub fn move_to(self: &Arc<Self>, log: Arc<Log>, flusher: Arc<Flusher>) {
+    pub(crate) fn move_to(self: &Arc<Self>, log: Arc<Log>, flusher: Arc<Flusher>) {
         {
             // The role and the high watermark change without the append lock, so the copy may lack the latest values.
             let _role_stays = self.raising_alone.lock();
@@ -364,7 +366,7 @@ impl Partition {
     }
 
     /// Calls `look` with the topic's configuration, without the cost of cloning its `Arc`.
-    pub fn with_config<T>(&self, look: impl FnOnce(&TopicConfig) -> T) -> T {
+    pub(crate) fn with_config<T>(&self, look: impl FnOnce(&TopicConfig) -> T) -> T {
         look(&self.config.load())
     }
 
@@ -509,7 +511,7 @@ impl Partition {
 
     /// Makes every registered fetch read this partition again. Sessions skip idle partitions, so this must follow each change
     /// of the log start offset, the role or the log that is not an append.
-    pub fn wake_fetches(&self) {
+    pub(crate) fn wake_fetches(&self) {
         self.fetchers.wake_all();
         self.replica_fetchers.wake_all();
     }

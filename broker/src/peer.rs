@@ -161,7 +161,7 @@ pub enum PeerError {
 
 impl PeerError {
     /// Whether the connection was refused, which proves that no process is listening at the address now.
-    pub fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         matches!(self, PeerError::Refused { .. })
     }
 }
@@ -220,7 +220,13 @@ impl Peer {
     }
 
     /// Sends an encoded request body, and waits for the body of the response.
-    pub async fn call_raw(&self, key: i16, version: i16, body: Bytes, within: Duration) -> Result<Bytes, PeerError> {
+    pub(crate) async fn call_raw(
+        &self,
+        key: i16,
+        version: i16,
+        body: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, PeerError> {
         match self.unless_silent(within, async { self.link().await?.call(key, version, body).await }).await {
             Some(response) => response,
             None => Err(self.deadline_error(within).await),
@@ -259,12 +265,12 @@ impl Peer {
     }
 
     /// Whether a connection is open.
-    pub fn is_connected(&self) -> bool {
+    pub(crate) fn is_connected(&self) -> bool {
         self.open_link().is_some()
     }
 
     /// Closes the connection. Pending calls fail, and the next call reconnects.
-    pub fn disconnect(&self) {
+    pub(crate) fn disconnect(&self) {
         if let Some(link) = self.open_link() {
             link.close();
         }

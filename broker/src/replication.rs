@@ -88,7 +88,7 @@ mod progress;
 mod recovery;
 mod replicas;
 mod round;
-pub mod session;
+pub(crate) mod session;
 mod silence;
 
 use std::sync::Arc;

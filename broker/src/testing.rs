@@ -139,7 +139,7 @@ impl TestBroker {
         let response = match request.handle(&self.context(version)) {
             Reply::Now(response) => response,
             Reply::Later(future) => future.await,
-            Reply::Silent | Reply::Close(_) => panic!("no answer"),
+            Reply::Close(_) => panic!("no answer"),
         };
         <H as Handler>::encode(response.clone(), 1, version, &mut Outgoing::default()).unwrap();
         response

@@ -104,7 +104,7 @@ pub fn store_config(config: &Config) -> Option<StoreConfig> {
 }
 
 /// What a head refers to in the store; none if it is empty, or its manifest id is not of this release's format.
-pub fn view(topic_id: Uuid, partition: i32, head: &Head) -> Option<View> {
+pub(crate) fn view(topic_id: Uuid, partition: i32, head: &Head) -> Option<View> {
     view_of(PartitionId::tiered(topic_id, partition), head)
 }
 

@@ -48,11 +48,11 @@ mod placement;
 mod publish;
 mod published;
 pub(crate) mod quorum;
-pub mod registry;
+pub(crate) mod registry;
 mod replica_state;
 mod role_retries;
 pub mod seed;
-pub mod store;
+pub(crate) mod store;
 mod timed_disk;
 mod update;
 mod verdict;
@@ -77,13 +77,14 @@ pub(crate) use changes::Removal;
 pub use commands::CreatedTopic;
 pub(crate) use copy_ids::Entries as CopyIdEntries;
 pub(crate) use deleted_logs::DeletedCopy;
-pub use dynamic::AlterBrokerConfigsError;
-pub use error::{AlterConfigsError, ChangeError, DeleteTopicError};
+pub(crate) use dynamic::AlterBrokerConfigsError;
+pub(crate) use error::AlterConfigsError;
+pub use error::{ChangeError, DeleteTopicError};
 use hosting::Hosting;
-pub use hosting::Listener;
+pub(crate) use hosting::Listener;
 pub(crate) use metadata_store::{Caller, MetadataStore};
 pub(crate) use moves::absolute;
-pub use moves::{FutureReplica, MoveError};
+pub(crate) use moves::{FutureReplica, MoveError};
 pub use quorum::MetadataQuorum;
 pub use registry::{FindError, Registry, Topic};
 /// Why the metadata cannot be read at start.
@@ -226,7 +227,7 @@ impl Topics {
     }
 
     /// The same for a short look, without a count of references that all cores write to.
-    pub fn glance(&self) -> Guard<Arc<Registry>> {
+    pub(crate) fn glance(&self) -> Guard<Arc<Registry>> {
         self.hosting.registry.load()
     }
 
@@ -246,7 +247,7 @@ impl Topics {
     }
 
     /// The partition of a topic named by id, if it exists and is online.
-    pub fn partition_by_id(&self, id: Uuid, index: i32) -> Option<Arc<Partition>> {
+    pub(crate) fn partition_by_id(&self, id: Uuid, index: i32) -> Option<Arc<Partition>> {
         self.hosting.registry.load().topic_by_id(id)?.partition(index).ok().cloned()
     }
 
@@ -256,7 +257,7 @@ impl Topics {
     }
 
     /// Log directories that could not be opened.
-    pub fn failed_dirs(&self) -> &[FailedDir] {
+    pub(crate) fn failed_dirs(&self) -> &[FailedDir] {
         &self.hosting.failed_dirs
     }
 
@@ -266,14 +267,14 @@ impl Topics {
     }
 
     /// The partitions in the `dir`-th log directory.
-    pub fn partitions_in(&self, dir: usize) -> Vec<Arc<Partition>> {
+    pub(crate) fn partitions_in(&self, dir: usize) -> Vec<Arc<Partition>> {
         let registry = self.hosting.registry.load();
         let hosted = registry.topics().flat_map(|topic| topic.partitions());
         hosted.filter(|partition| Arc::ptr_eq(&partition.flusher(), &self.hosting.dirs[dir])).cloned().collect()
     }
 
     /// Whether any log directory is online.
-    pub fn takes_writes(&self) -> bool {
+    pub(crate) fn takes_writes(&self) -> bool {
         self.hosting.dirs.iter().any(|flusher| flusher.dir().is_online())
     }
 
@@ -283,22 +284,22 @@ impl Topics {
     }
 
     /// Whether it names all of them: this broker takes no new partition.
-    pub fn is_all_cordoned(&self) -> bool {
+    pub(crate) fn is_all_cordoned(&self) -> bool {
         self.hosting.is_all_cordoned()
     }
 
     /// The log directories to register with: those that are present, and missing ones that may hold partitions.
-    pub fn dirs_to_remember(&self) -> BTreeMap<String, String> {
+    pub(crate) fn dirs_to_remember(&self) -> BTreeMap<String, String> {
         self.hosting.dirs_to_remember()
     }
 
     /// Whether partitions may be in log directories that are missing.
-    pub fn may_miss_logs(&self) -> bool {
+    pub(crate) fn may_miss_logs(&self) -> bool {
         self.hosting.may_miss_logs()
     }
 
     /// Retries the creation of logs that failed, for example on a full disk. Waits for the disk.
-    pub fn make_missing_logs(&self) {
+    pub(crate) fn make_missing_logs(&self) {
         self.hosting.retry_failed_logs();
     }
 
@@ -307,27 +308,27 @@ impl Topics {
     ///
     /// # Errors
     /// The move does not start. For a partition that does not exist, the directory is remembered.
-    pub fn move_partition(self: &Arc<Self>, topic: &str, index: i32, path: &str) -> Result<(), MoveError> {
+    pub(crate) fn move_partition(self: &Arc<Self>, topic: &str, index: i32, path: &str) -> Result<(), MoveError> {
         self.hosting.move_partition(topic, index, path)
     }
 
     /// Resumes the moves that a shutdown or a crash interrupted.
-    pub fn resume_moves(self: &Arc<Self>) {
+    pub(crate) fn resume_moves(self: &Arc<Self>) {
         self.hosting.resume_moves();
     }
 
     /// The partitions that are being moved into the `dir`-th log directory.
-    pub fn futures_in(&self, dir: usize) -> Vec<FutureReplica> {
+    pub(crate) fn futures_in(&self, dir: usize) -> Vec<FutureReplica> {
         self.hosting.futures_in(dir)
     }
 
     /// Ends the threads that move partitions. The next startup resumes their moves.
-    pub fn stop_moves(&self) {
+    pub(crate) fn stop_moves(&self) {
         self.hosting.stop_moves();
     }
 
     /// Calls `listener` with the current registry, and after every later publication.
-    pub fn on_publish(&self, listener: Arc<Listener>) {
+    pub(crate) fn on_publish(&self, listener: Arc<Listener>) {
         self.hosting.on_publish(listener);
     }
 
@@ -381,7 +382,11 @@ impl Topics {
 
     /// What `call` comes to, or `None` once the metadata do not say `still` any more: who is asked as the leader of something
     /// may be frozen, and answer long after another one leads, or never.
-    pub async fn call_while<T>(&self, still: impl Fn(&Image) -> bool, call: impl Future<Output = T>) -> Option<T> {
+    pub(crate) async fn call_while<T>(
+        &self,
+        still: impl Fn(&Image) -> bool,
+        call: impl Future<Output = T>,
+    ) -> Option<T> {
         tokio::pin!(call);
         while still(&self.image()) {
             tokio::select! {

@@ -13,7 +13,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::protocol::buf::ByteBufMut;
 
 /// Slices shorter than this are copied: a part costs more in a vectored write than the copy.
-pub const SPLICE_MIN: usize = 512;
+pub(crate) const SPLICE_MIN: usize = 512;
 
 /// What stands around the records of a partition or two: it need not grow.
 const AROUND: usize = 256;

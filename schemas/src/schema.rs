@@ -123,7 +123,7 @@ impl Schema {
     }
 
     /// The text for `normalize=true`, without differences of spelling or of an order that has no meaning.
-    pub fn normalized(&self) -> String {
+    pub(crate) fn normalized(&self) -> String {
         in_any_format!(self, it => it.normalized())
     }
 
@@ -143,7 +143,7 @@ impl Schema {
     }
 
     /// A Protobuf schema without extensions, and without custom options other than Confluent's, for `format=ignore_extensions`.
-    pub fn without_extensions(&self) -> Option<String> {
+    pub(crate) fn without_extensions(&self) -> Option<String> {
         if let Parsed::Protobuf(it) = &self.0 { Some(it.without_extensions()) } else { None }
     }
 
@@ -173,7 +173,7 @@ impl Schema {
     }
 
     /// An Avro schema with the referenced types defined in place, for `format=resolved`.
-    pub fn resolved(&self) -> Option<String> {
+    pub(crate) fn resolved(&self) -> Option<String> {
         if let Parsed::Avro(it) = &self.0 { Some(it.resolved()) } else { None }
     }
 
@@ -206,7 +206,7 @@ impl Schema {
     }
 
     /// The name that RecordNameStrategy uses: the full name of the Avro type or of the message, or JSON Schema's `title`.
-    pub fn record_name(&self, message: &[u32]) -> Option<String> {
+    pub(crate) fn record_name(&self, message: &[u32]) -> Option<String> {
         match &self.0 {
             Parsed::Avro(it) => it.record_name(),
             Parsed::Json(it) => it.record_name(),

@@ -155,7 +155,7 @@ pub(crate) fn encode_epochs(epochs: &Epochs) -> Vec<u8> {
 }
 
 /// Epochs and their first offsets, as they come.
-pub(crate) fn encode_epoch_lines(entries: impl Iterator<Item = (i32, i64)>) -> Vec<u8> {
+fn encode_epoch_lines(entries: impl Iterator<Item = (i32, i64)>) -> Vec<u8> {
     let lines: Vec<_> = entries.map(|(epoch, start_offset)| format!("{epoch} {start_offset}")).collect();
     encode_lines(&lines)
 }

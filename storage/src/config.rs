@@ -62,7 +62,7 @@ pub struct LogConfig {
 impl LogConfig {
     /// The age at which a segment ends: `segment_ms`, but no more than a compacted log may wait for compaction, which never
     /// touches the active segment.
-    pub fn max_segment_ms(&self) -> i64 {
+    pub(crate) fn max_segment_ms(&self) -> i64 {
         if self.compact && self.max_compaction_lag_ms > 0 {
             self.segment_ms.min(self.max_compaction_lag_ms)
         } else {

@@ -152,7 +152,7 @@ impl StorageError {
     }
 
     /// What kind of system error it was, where it was one.
-    pub fn io_kind(&self) -> Option<io::ErrorKind> {
+    pub(crate) fn io_kind(&self) -> Option<io::ErrorKind> {
         match self {
             StorageError::Io { source, .. } => Some(source.kind()),
             StorageError::Corrupt { .. }

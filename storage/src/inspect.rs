@@ -31,8 +31,8 @@ pub use legacy::LegacyMessage;
 pub use name::{FileKind, abort_flag_base, abort_flag_name, loss_check_purpose, partition_dir, segment_file_name};
 pub use small::{
     DirectoryMeta, ProducerBatch, SnapshotProducer, checkpoint_entries, directory_meta, encode_checkpoint,
-    encode_directory_meta, encode_epoch_starts, encode_topic_id_file, epoch_starts, id_from_text, id_to_text,
-    snapshot_for_kafka, snapshot_producers, topic_id_of,
+    encode_directory_meta, encode_topic_id_file, epoch_starts, id_from_text, id_to_text, snapshot_for_kafka,
+    snapshot_producers, topic_id_of,
 };
 
 /// A file that supports positional reads.

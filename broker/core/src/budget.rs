@@ -202,7 +202,7 @@ impl Budget {
     }
 
     /// Checks that `growth` fits into the share of `principal`.
-    pub fn check_share(&self, principal: &str, growth: Usage) -> Result<(), OverBudget> {
+    pub(crate) fn check_share(&self, principal: &str, growth: Usage) -> Result<(), OverBudget> {
         self.check_parts(growth, |part, needed, used, capacity| {
             let shares = &self.shares[part as usize];
             (!shares.allows(principal, needed, used, capacity))

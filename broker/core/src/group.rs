@@ -46,14 +46,14 @@ pub type GroupId = Arc<str>;
 pub type MemberId = Arc<str>;
 
 /// A member that was given no id yet, or whose id cannot be known, has this one on the wire.
-pub const NO_MEMBER_ID: &str = "";
+pub(crate) const NO_MEMBER_ID: &str = "";
 
 /// The protocol type of Kafka's consumers. Only for it are subscriptions understood; others are opaque.
-pub const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
+pub(crate) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
 /// How long a new member may stay parked in its first join before it counts as gone, in milliseconds. It cannot send
 /// heartbeats before it knows its id, so its session timeout does not apply yet.
-pub const NEW_MEMBER_JOIN_TIMEOUT_MS: u64 = 5 * 60 * 1000;
+pub(crate) const NEW_MEMBER_JOIN_TIMEOUT_MS: u64 = 5 * 60 * 1000;
 
 /// The settings that the machine obeys.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,14 +100,14 @@ pub mod limits {
     /// One principal can have only a share of them.
     pub const MAX_GROUPS_PER_SHARD: usize = 20_000;
     /// Bytes of protocol metadata that the members of one group may hold together.
-    pub const MAX_GROUP_METADATA_BYTES: usize = 64 << 20;
+    pub(crate) const MAX_GROUP_METADATA_BYTES: usize = 64 << 20;
     /// Bytes of the records that one commit can write. Each record repeats the group id, so they can be far larger than
     /// the request.
-    pub const MAX_COMMIT_BYTES: usize = 32 << 20;
+    pub(crate) const MAX_COMMIT_BYTES: usize = 32 << 20;
     /// Bytes of a name that goes into a record, whose lengths are 16 bits.
-    pub const MAX_NAME: usize = i16::MAX as usize;
+    pub(crate) const MAX_NAME: usize = i16::MAX as usize;
     /// Bytes of a client id or instance id that go into a member id; the id must fit the protocol's 16-bit length.
-    pub const MAX_MEMBER_ID_PREFIX: usize = 255;
+    pub(crate) const MAX_MEMBER_ID_PREFIX: usize = 255;
 }
 
 /// What one step of the machine may use: the time, the settings, and where it writes down what should happen.

@@ -310,7 +310,7 @@ pub const METRIC_SERIES: usize = 10_000;
 pub const METRIC_TOPICS: usize = 1_000;
 
 /// Users and client ids whose use of one quota is measured one by one. Those who come beyond are measured together.
-pub const QUOTA_METERS: usize = 10_000;
+pub(crate) const QUOTA_METERS: usize = 10_000;
 
 /// Connections that wait to be closed, since too many came from their address. Those beyond are closed at once.
 pub const CONNECTIONS_TURNED_AWAY: usize = 256;

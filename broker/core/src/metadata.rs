@@ -44,7 +44,7 @@ pub mod machine;
 pub mod mirrors;
 pub mod names;
 mod not_changed;
-pub mod persistent_map;
+pub(crate) mod persistent_map;
 pub mod placement;
 pub mod read_only;
 pub mod record;

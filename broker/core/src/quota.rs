@@ -4,7 +4,7 @@
 //! clients), and this file, which combines them. Exceeding a rate does not fail a request: the response is sent, and the
 //! connection is not read for the throttle time (KIP-219). Only topic mutations are rejected (KIP-599). Callers pass the time.
 
-pub mod meter;
+pub(crate) mod meter;
 pub(crate) mod meter_table;
 pub mod rules;
 

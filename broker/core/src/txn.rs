@@ -66,7 +66,7 @@ impl TxnVersion {
     }
 
     /// Whether every commit or abort bumps the producer epoch.
-    pub fn bumps_epoch(self) -> bool {
+    pub(crate) fn bumps_epoch(self) -> bool {
         self >= TxnVersion::V2
     }
 }

@@ -18,7 +18,7 @@ use super::{Context, Handler, Reply, Serving, TABLE, supported};
 use crate::net::{Outgoing, Software};
 
 /// API key.
-pub const KEY: i16 = ApiVersionsRequest::KEY;
+pub(crate) const KEY: i16 = ApiVersionsRequest::KEY;
 
 const FEATURES_SINCE: i16 = 3;
 
@@ -113,7 +113,7 @@ fn is_software_name(name: &str) -> bool {
 
 /// Answers a version above ours: error 35 in version 0, naming only the range of ApiVersions itself, so that the client
 /// comes again with a version that both know (KIP-511).
-pub fn unsupported(correlation_id: i32, out: &mut Outgoing) -> Result<(), String> {
+pub(crate) fn unsupported(correlation_id: i32, out: &mut Outgoing) -> Result<(), String> {
     let own = served(Serving::Clients, |key| key == ApiKey::ApiVersions as i16).collect();
     let response =
         ApiVersionsResponse::default().with_error_code(ResponseError::UnsupportedVersion.code()).with_api_keys(own);

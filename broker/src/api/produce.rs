@@ -49,11 +49,11 @@ use first_batch::{Rejections, Sequenced};
 use transactions::{ADDS_SINCE, InTransaction};
 
 /// API key.
-pub const KEY: i16 = ProduceRequest::KEY;
+pub(crate) const KEY: i16 = ProduceRequest::KEY;
 /// Versions served.
-pub const VERSIONS: VersionRange = VersionRange { min: 0, max: ProduceRequest::VERSIONS.max };
+pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: ProduceRequest::VERSIONS.max };
 /// Lowest version advertised in ApiVersions.
-pub const ADVERTISED_MIN: i16 = 0;
+pub(crate) const ADVERTISED_MIN: i16 = 0;
 
 /// The value of `acks` for acks=all.
 const ALL: i16 = -1;
@@ -99,7 +99,7 @@ fn same_partition(a: &AppendKey, b: &AppendKey) -> bool {
 
 /// Produce requests of one connection that are appended together.
 #[derive(Default)]
-pub struct ProduceRun {
+pub(crate) struct ProduceRun {
     /// The request being decoded. It is a field so that its allocations are reused.
     request: Request,
     requests: Vec<Pending>,
@@ -138,17 +138,17 @@ impl ProduceRun {
     }
 
     /// The number of requests that were added.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.requests.len()
     }
 
     /// Whether no request was added.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.requests.is_empty()
     }
 
     /// Whether these requests must be appended before another one is added.
-    pub fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.requests.len() >= limits::PRODUCE_RUN_REQUESTS || self.bytes >= limits::PRODUCE_RUN_BYTES
     }
 
@@ -269,7 +269,7 @@ impl ProduceRun {
     }
 
     /// Appends all batches and queues the responses in request order. An error is the reason to close the connection.
-    pub fn finish(
+    pub(crate) fn finish(
         &mut self,
         broker: &Arc<Broker>,
         connection: &Arc<ConnectionInfo>,

@@ -8,7 +8,7 @@ use jackdaw_security::sasl::jwt::Keys;
 use tokio::sync::Notify;
 
 /// One set of keys.
-pub struct KeySet {
+pub(crate) struct KeySet {
     pub(crate) source: KeySource,
     pub(crate) keys: ArcSwap<Keys>,
     /// It is to be read again.
@@ -21,12 +21,12 @@ impl KeySet {
     }
 
     /// The keys as of now.
-    pub fn load(&self) -> Guard<Arc<Keys>> {
+    pub(crate) fn load(&self) -> Guard<Arc<Keys>> {
         self.keys.load()
     }
 
     /// Has the set read again: there may be a new key.
-    pub fn ask_again(&self) {
+    pub(crate) fn ask_again(&self) {
         self.wanted.notify_one();
     }
 }

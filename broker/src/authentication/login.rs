@@ -40,7 +40,7 @@ pub struct Authenticated {
 /// Why a connection is closed that has not logged in, or not again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{kind}: {why}")]
-pub struct Barred {
+pub(crate) struct Barred {
     /// Failures of one kind are told once for each peer.
     pub kind: &'static str,
     /// What the log says.
@@ -150,7 +150,7 @@ impl Login {
     }
 
     /// Whether somebody has logged in, were it only for a while.
-    pub fn has_been_open(&self) -> bool {
+    pub(crate) fn has_been_open(&self) -> bool {
         self.open_until_ms.load(Ordering::Relaxed) > 0
     }
 
@@ -172,7 +172,7 @@ impl Login {
     }
 
     /// Whether the next frame is a token without a request around it.
-    pub fn expects_raw_token(&self) -> bool {
+    pub(crate) fn expects_raw_token(&self) -> bool {
         !self.has_been_open() && self.progress.lock().is_raw
     }
 
@@ -213,7 +213,7 @@ impl Login {
     }
 
     /// Why the connection has to be closed, if it has to.
-    pub fn barred(&self) -> Option<Barred> {
+    pub(crate) fn barred(&self) -> Option<Barred> {
         self.progress.lock().barred.clone()
     }
 

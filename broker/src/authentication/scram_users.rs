@@ -12,11 +12,11 @@ use jackdaw_security::sasl::scram::{Credential, MAX_ITERATIONS, MIN_ITERATIONS, 
 use super::tokens;
 
 /// No user has this name. Its credentials are what those of users who do not exist are made from, the same on all brokers.
-pub const NOBODY: &str = "";
+pub(crate) const NOBODY: &str = "";
 
 /// What AlterUserScramCredentials asks for one user.
 #[derive(Clone, Debug)]
-pub enum ScramChange {
+pub(crate) enum ScramChange {
     /// The user is to have none any more.
     Delete,
     /// The user is to have this one.
@@ -25,7 +25,7 @@ pub enum ScramChange {
 
 /// Why a change is not made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotAltered {
+pub(crate) enum NotAltered {
     #[error("A user credential cannot be altered twice in the same request")]
     Twice,
     #[error("Username must not be empty")]
@@ -48,7 +48,7 @@ pub enum NotAltered {
 }
 
 /// Kafka's numbers of the mechanisms.
-pub fn mechanism(code: i8) -> Option<Mechanism> {
+pub(crate) fn mechanism(code: i8) -> Option<Mechanism> {
     match code {
         1 => Some(Mechanism::ScramSha256),
         2 => Some(Mechanism::ScramSha512),
@@ -57,7 +57,7 @@ pub fn mechanism(code: i8) -> Option<Mechanism> {
 }
 
 /// What the security crate makes of a stored credential.
-pub fn credential(stored: &ScramCredential) -> Credential {
+pub(crate) fn credential(stored: &ScramCredential) -> Credential {
     let ScramCredential { salt, stored_key, server_key, iterations } = stored.clone();
     Credential { salt, stored_key, server_key, iterations }
 }
@@ -74,7 +74,7 @@ fn record(user: &str, mechanism: Mechanism, credential: Option<ScramCredential>)
 
 /// The result of each user's change, the deletions first, and the records of those that are made. Each is for a user and
 /// the number of a mechanism. A user that loses its last credential also loses the delegation tokens that it owns.
-pub fn alter(
+pub(crate) fn alter(
     access: &Access,
     changes: Vec<(String, i8, ScramChange)>,
     is_node_credential: impl Fn(&str, Mechanism) -> bool,
@@ -144,7 +144,7 @@ fn nobody(access: &Access, mechanism: Mechanism, like: &ScramCredential) -> Opti
 }
 
 /// The records of users that a cluster is to have from its beginning; none once it ever had a user.
-pub fn first(access: &Access, users: &[ScramUser]) -> Vec<Record> {
+pub(crate) fn first(access: &Access, users: &[ScramUser]) -> Vec<Record> {
     if !access.scram.is_empty() || users.is_empty() {
         return Vec::new();
     }

@@ -58,7 +58,7 @@ pub struct DescribedToken {
 }
 
 /// Whether its time is over.
-pub fn is_expired(token: &DelegationToken, now_ms: i64) -> bool {
+pub(crate) fn is_expired(token: &DelegationToken, now_ms: i64) -> bool {
     token.expiry_ms.min(token.max_ms) < now_ms
 }
 
@@ -82,7 +82,7 @@ fn lasting(id: &str, token: &DelegationToken, until_ms: i64) -> (i64, Record) {
 }
 
 /// The records that end all tokens whose time is over.
-pub fn sweep(access: &Access, now_ms: i64) -> Vec<Record> {
+pub(crate) fn sweep(access: &Access, now_ms: i64) -> Vec<Record> {
     removals(access, |token| is_expired(token, now_ms))
 }
 

@@ -23,7 +23,7 @@ use crate::net::Tls;
 use crate::peer::{Peer, PeerConfig};
 
 /// What the client ids of brokers begin with; their `node.id` follows.
-pub const BROKER_PREFIX: &str = "broker-";
+pub(crate) const BROKER_PREFIX: &str = "broker-";
 
 /// Whether a client id has the form that nodes use. Any client can send such an id.
 pub(crate) fn is_node_client_id(client_id: &str) -> bool {
@@ -32,7 +32,7 @@ pub(crate) fn is_node_client_id(client_id: &str) -> bool {
 }
 
 /// The kind of endpoint that controllers have, in DescribeCluster.
-pub const CONTROLLER_ENDPOINTS: i8 = 2;
+pub(crate) const CONTROLLER_ENDPOINTS: i8 = 2;
 
 /// The pause before a controller is looked for again, unless another one is heard of before.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -166,7 +166,7 @@ impl Channel {
     }
 
     /// How this node calls other brokers.
-    pub fn peer_config(&self) -> PeerConfig {
+    pub(crate) fn peer_config(&self) -> PeerConfig {
         let config = self.config.load();
         PeerConfig {
             request_timeout: Duration::from_millis(config.request_timeout_ms),
@@ -220,7 +220,7 @@ impl Channel {
     }
 
     /// Where a broker takes what other brokers ask; `None` if it is not registered, or not for that listener.
-    pub fn broker_address(&self, image: &Image, broker: i32) -> Option<(String, u16)> {
+    pub(crate) fn broker_address(&self, image: &Image, broker: i32) -> Option<(String, u16)> {
         let config = self.config.load();
         let listeners = &image.brokers.get(&broker)?.registration.listeners;
         let inter_broker = listeners.iter().find(|endpoint| endpoint.name == config.inter_broker_listener_name)?;
@@ -234,7 +234,7 @@ impl Channel {
 
     /// The one for the ends of transactions. A replica that has stopped holds up the answers there, for as long as the request
     /// timeout.
-    pub fn broker_for_markers(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
+    pub(crate) fn broker_for_markers(&self, image: &Image, broker: i32) -> Option<Arc<Peer>> {
         self.to_broker(image, broker, Calls::Markers)
     }
 
@@ -284,7 +284,7 @@ impl Channel {
     }
 
     /// The connection to the active controller's listener, if another node is it.
-    pub fn controller_peer(&self) -> Option<Arc<Peer>> {
+    pub(crate) fn controller_peer(&self) -> Option<Arc<Peer>> {
         match self.active() {
             Active::At(node) => Some(self.controller_for(BrokerHeartbeatRequest::KEY, &node)),
             Active::Here | Active::Unknown => None,

@@ -93,7 +93,7 @@ impl Lifecycle {
     }
 
     /// The next heartbeat goes out now.
-    pub fn hurry(&self) {
+    pub(crate) fn hurry(&self) {
         self.news.notify_one();
     }
 
@@ -215,7 +215,7 @@ impl Members {
     }
 
     /// A connection of this process closed, at that time of the monotonic clock. It may have been a broker's.
-    pub fn connection_closed(&self, now: Duration, connection: u64) {
+    pub(crate) fn connection_closed(&self, now: Duration, connection: u64) {
         if self.liveness.lock().closed(now, connection) {
             self.news.notify_one();
         }

@@ -41,7 +41,7 @@ pub(crate) enum ChannelError {
 }
 
 /// A request that only the active controller takes, and whose answer says if it went to the wrong node.
-pub trait ControllerRequest: Request + Send + Sync {
+pub(crate) trait ControllerRequest: Request + Send + Sync {
     /// The answer's error code: after NOT_CONTROLLER the next controller is asked for all of it.
     fn error_code(response: &Self::Response) -> i16;
 

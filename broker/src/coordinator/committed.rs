@@ -23,10 +23,10 @@ pub struct CommittedOffset {
 }
 
 /// Committed offsets with the topic and partition they are of.
-pub type FetchedOffsets = Vec<(Arc<str>, i32, FetchedOffset)>;
+pub(crate) type FetchedOffsets = Vec<(Arc<str>, i32, FetchedOffset)>;
 
 /// By topic and partition.
-pub type CommittedOffsets = HashMap<TopicPartition, Vec<CommittedOffset>>;
+pub(crate) type CommittedOffsets = HashMap<TopicPartition, Vec<CommittedOffset>>;
 
 /// The principal for whose share of the memory budget copied offsets count.
 const MIRRORS: &str = "(mirrors)";

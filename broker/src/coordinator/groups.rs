@@ -29,13 +29,14 @@ use super::outcome::Outcome;
 use super::shards::{Cell, Shards};
 use crate::topics::Registry;
 use machine::{Outside, Released, log_if_limit};
-pub use transactional::{TransactionalError, TransactionalProducer};
+pub(crate) use transactional::TransactionalError;
+pub(crate) use transactional::TransactionalProducer;
 
 /// Stands for the principal of a step that no client has requested.
 pub(crate) const NO_PRINCIPAL: &str = Shard::NO_PRINCIPAL;
 
 /// One verdict for each thing asked for, in the order asked.
-pub type Verdicts = Vec<Result<(), GroupError>>;
+pub(crate) type Verdicts = Vec<Result<(), GroupError>>;
 
 /// All groups that this broker coordinates.
 pub struct Groups {
@@ -253,7 +254,7 @@ impl Groups {
     }
 
     /// Whether this broker can coordinate the group now.
-    pub fn coordinates(&self, group: &str) -> Result<(), GroupError> {
+    pub(crate) fn coordinates(&self, group: &str) -> Result<(), GroupError> {
         Ok(self.shards.coordinates(group)?)
     }
 
@@ -273,7 +274,7 @@ impl Groups {
     }
 
     /// The timer task: fires the timers of all groups and expires offsets, until it is dropped.
-    pub async fn run_timers(self: Arc<Self>) {
+    pub(crate) async fn run_timers(self: Arc<Self>) {
         let groups = self.clone();
         tokio::join!(
             self.shards.run(move || groups.load()),
@@ -376,7 +377,7 @@ impl Groups {
     }
 
     /// Whether this broker takes itself for the group's coordinator, without a recent sign of it.
-    pub fn is_unconfirmed(&self, group: &str) -> bool {
+    pub(crate) fn is_unconfirmed(&self, group: &str) -> bool {
         self.coordination_confirmed(group) == Err(GroupError::LoadInProgress)
     }
 }

@@ -90,7 +90,7 @@ pub(crate) struct ReleaseContext<'a, M: Machine> {
 
 /// Why a partition's machine takes no request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unserved {
+pub(crate) enum Unserved {
     /// It is being read.
     Loading,
     /// It cannot write now.

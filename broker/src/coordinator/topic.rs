@@ -15,7 +15,7 @@ const LEAST_SEGMENT_BYTES: i64 = 1 << 20;
 
 impl Groups {
     /// Opens the partitions of `__consumer_offsets` that this broker leads, if the topic exists.
-    pub fn open_existing(&self, topics: &Topics) -> bool {
+    pub(crate) fn open_existing(&self, topics: &Topics) -> bool {
         let node = self.shards.with_config(|config| config.node_id);
         self.follow(&topics.registry(), node);
         self.topic_id().is_some()
@@ -23,7 +23,7 @@ impl Groups {
 
     /// Makes the topic if it is not there (any more) and opens its partitions, on the active controller. Waits for the disk
     /// where it has to.
-    pub fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), GroupError> {
+    pub(crate) fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), GroupError> {
         Ok(self.shards.ensure_open(topics, is_alone, || self.open_existing(topics), || self.load())?)
     }
 }
@@ -58,7 +58,7 @@ impl<M: Machine> Shards<M> {
 }
 
 /// A topic of the coordinators as it is to be made; `None` for any other name.
-pub fn coordinators_topic(config: &Config, name: &str, is_alone: bool) -> Option<CreateTopic> {
+pub(crate) fn coordinators_topic(config: &Config, name: &str, is_alone: bool) -> Option<CreateTopic> {
     match name {
         CONSUMER_OFFSETS => Some(offsets_topic(config, is_alone)),
         TRANSACTION_STATE => Some(transactions_topic(config, is_alone)),
@@ -70,7 +70,7 @@ pub fn coordinators_topic(config: &Config, name: &str, is_alone: bool) -> Option
 /// `__consumer_offsets` as it is to be made: with `offsets.topic.replication.factor` replicas, however many brokers there are
 /// at the moment, so that it is not made with too few while a cluster starts. Only a broker that is a cluster of its own
 /// gets by with one.
-pub fn offsets_topic(config: &Config, is_alone: bool) -> CreateTopic {
+pub(crate) fn offsets_topic(config: &Config, is_alone: bool) -> CreateTopic {
     let factor = config.offsets_topic_replication_factor;
     CreateTopic {
         name: CONSUMER_OFFSETS.to_owned(),

@@ -31,7 +31,7 @@ use super::outcome::Outcome;
 use super::shards::{Cell, Shards};
 use crate::topics::{Registry, Topics};
 use machine::{Decided, Outside};
-pub use partitions::{NotAdded, missing};
+pub(crate) use partitions::{NotAdded, missing};
 
 /// The backoff between attempts to add partitions while the id's previous transaction is completing.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(1), Duration::from_millis(64));
@@ -100,7 +100,7 @@ impl Transactions {
 
     /// Creates `__transaction_state` if it is missing and this node is the active controller, and loads the partitions that
     /// this broker leads. May block on the disk.
-    pub fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), TxnError> {
+    pub(crate) fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), TxnError> {
         let open = || {
             let node = self.shards.with_config(|config| config.node_id);
             self.follow(&topics.registry(), node);
@@ -115,7 +115,7 @@ impl Transactions {
     }
 
     /// Checks that this broker can currently coordinate the transactional id.
-    pub fn coordinates(&self, id: &str) -> Result<(), TxnError> {
+    pub(crate) fn coordinates(&self, id: &str) -> Result<(), TxnError> {
         Ok(self.shards.coordinates(id)?)
     }
 
@@ -131,7 +131,7 @@ impl Transactions {
 
     /// Runs the timer task until the future is dropped: aborts transactions that time out, and removes expired transactional
     /// ids.
-    pub async fn run_timers(self: Arc<Self>) {
+    pub(crate) async fn run_timers(self: Arc<Self>) {
         let transactions = self.clone();
         self.shards.run(move || transactions.load()).await;
     }

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 
 /// A transactional write that waits until the coordinator has verified or added its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PendingWrite {
+pub(crate) struct PendingWrite {
     /// The transactional id of the write.
     pub transactional_id: Arc<str>,
     /// The producer id of the write.

@@ -28,7 +28,7 @@ pub(crate) const BUSY: u64 = HELD_UP - 1;
 
 /// The client library of a connection, as its first ApiVersions request of version 3 or later named it (KIP-511).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Software {
+pub(crate) struct Software {
     /// The library's name, such as `apache-kafka-java` or `librdkafka`.
     pub name: Arc<str>,
     /// The library's version.

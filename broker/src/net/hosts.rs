@@ -18,7 +18,7 @@ const LOOK_AGAIN: Duration = Duration::from_secs(60);
 static KNOWN: LazyLock<Mutex<HashMap<String, Vec<IpAddr>>>> = LazyLock::new(Mutex::default);
 
 /// Whether `host`, a name or an IP address, resolves to `address`. The first call for a name blocks on the system resolver.
-pub fn is_at(host: &str, address: IpAddr) -> bool {
+pub(crate) fn is_at(host: &str, address: IpAddr) -> bool {
     let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
     if let Ok(own) = bare.parse::<IpAddr>() {
         return own.to_canonical() == address;
@@ -54,7 +54,7 @@ fn look_again(host: String, pause: Duration) {
 }
 
 /// Whether `host` is an IP address, or a name that resolves. May block on the system resolver.
-pub fn is_known(host: &str) -> bool {
+pub(crate) fn is_known(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok() || (host, 0).to_socket_addrs().is_ok_and(|mut found| found.next().is_some())
 }
 

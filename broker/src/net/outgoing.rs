@@ -41,7 +41,7 @@ impl Outgoing {
     }
 
     /// Takes the reason to close the connection instead of responding, if there is one.
-    pub fn take_broken(&mut self) -> Option<String> {
+    pub(crate) fn take_broken(&mut self) -> Option<String> {
         self.broken.take()
     }
 
@@ -51,7 +51,7 @@ impl Outgoing {
     }
 
     /// Takes the number of milliseconds for which reading from the connection must pause.
-    pub fn take_pause(&mut self) -> i32 {
+    pub(crate) fn take_pause(&mut self) -> i32 {
         std::mem::take(&mut self.pause_ms)
     }
 
@@ -112,7 +112,7 @@ impl Outgoing {
     /// Appends one response whose body is given in parts, none of which is copied. Encoded fields and records alternate. Each
     /// records part is assumed to be a slice of a memory map, a log's tail buffer or a cache, and counts as no memory, unless it
     /// is the only reference to a copy.
-    pub fn frame_of_parts(
+    pub(crate) fn frame_of_parts(
         &mut self,
         correlation_id: i32,
         flexible: bool,
@@ -191,7 +191,7 @@ impl Outgoing {
     }
 
     /// Fills `slices` with the next bytes to write; returns how many slices are set.
-    pub fn slices<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
+    pub(crate) fn slices<'a>(&'a self, slices: &mut [IoSlice<'a>]) -> usize {
         let mut count = 0;
         let waiting = self.parts.iter().map(|part| &part.bytes[..]).chain(std::iter::once(&self.tail[..]));
         for (slot, part) in slices.iter_mut().zip(waiting.filter(|part| !part.is_empty())) {

@@ -43,7 +43,7 @@ impl Slot {
 /// The response queue of one connection: the bytes that can be written now, then the responses that are pending or follow a
 /// pending one.
 #[derive(Default)]
-pub struct ResponseQueue {
+pub(crate) struct ResponseQueue {
     pub(crate) out: Outgoing,
     slots: VecDeque<Slot>,
     /// Bytes of all slots but the last, which may still grow.
@@ -78,7 +78,7 @@ impl ResponseQueue {
     }
 
     /// The buffer for the response to the next request. It is the output buffer itself unless an earlier response is pending.
-    pub fn place(&mut self) -> &mut Outgoing {
+    pub(crate) fn place(&mut self) -> &mut Outgoing {
         if self.slots.is_empty() {
             return &mut self.out;
         }
@@ -164,28 +164,28 @@ impl ResponseQueue {
     }
 
     /// The number of slots whose responses are pending or follow a pending one.
-    pub fn waiting(&self) -> usize {
+    pub(crate) fn waiting(&self) -> usize {
         self.slots.len()
     }
 
     /// Whether all responses are complete and written.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.slots.is_empty() && self.out.is_empty()
     }
 
     /// The responses that can be written now.
-    pub fn out(&mut self) -> &mut Outgoing {
+    pub(crate) fn out(&mut self) -> &mut Outgoing {
         &mut self.out
     }
 
     /// The bytes in the queue: all encoded responses, whether or not they can be written yet, and the requests of pending
     /// responses.
-    pub fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.out.len() + self.settled + self.slots.back().map_or(0, Slot::bytes)
     }
 
     /// Waits for all responses, and returns them concatenated.
-    pub async fn into_one(mut self) -> Outgoing {
+    pub(crate) async fn into_one(mut self) -> Outgoing {
         std::future::poll_fn(|cx| match self.poll_ready(cx, usize::MAX) {
             Err(reason) => Poll::Ready(Outgoing::broken(reason)),
             Ok(_) if self.slots.is_empty() => Poll::Ready(std::mem::take(&mut self.out)),
@@ -196,7 +196,7 @@ impl ResponseQueue {
 
     /// Moves ready responses to the output buffer in request order, until it holds at least `enough` bytes. Returns false if it
     /// stopped at that limit with slots left. An error is the reason to close the connection, and discards the remaining slots.
-    pub fn poll_ready(&mut self, cx: &mut Context<'_>, enough: usize) -> Result<bool, String> {
+    pub(crate) fn poll_ready(&mut self, cx: &mut Context<'_>, enough: usize) -> Result<bool, String> {
         while self.out.len() < enough {
             let Some(slot) = self.slots.front_mut() else { return Ok(true) };
             let bytes = slot.bytes();

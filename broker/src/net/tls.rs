@@ -213,12 +213,12 @@ impl Tls {
     }
 
     /// The TLS settings for connections to other brokers.
-    pub fn to_brokers(&self) -> Option<Arc<Dial>> {
+    pub(crate) fn to_brokers(&self) -> Option<Arc<Dial>> {
         self.brokers.clone()
     }
 
     /// The TLS settings for connections to controllers.
-    pub fn to_controllers(&self) -> Option<Arc<Dial>> {
+    pub(crate) fn to_controllers(&self) -> Option<Arc<Dial>> {
         self.controllers.clone()
     }
 

@@ -64,7 +64,7 @@ impl Partition {
     ///
     /// The records below `offset` must already be appended. The sync is arranged before the future is returned, so the caller may
     /// drop the future or await it later.
-    pub fn durable(
+    pub(crate) fn durable(
         self: &Arc<Self>,
         offset: i64,
         epoch: i32,
@@ -85,7 +85,7 @@ impl Partition {
     }
 
     /// Whether the records below `offset`, appended in `epoch`, are already acknowledged, so that no wait is needed.
-    pub fn is_acknowledged(&self, offset: i64, epoch: i32) -> bool {
+    pub(crate) fn is_acknowledged(&self, offset: i64, epoch: i32) -> bool {
         let role = self.role.load();
         epoch >= role.leading_since && self.acknowledged(&role) >= offset && self.enough_replicas(&role).is_ok()
     }
@@ -124,7 +124,7 @@ impl Partition {
     }
 
     /// Everything below this offset is acknowledged; -1 where another broker leads.
-    pub fn acknowledged_offset(&self) -> i64 {
+    pub(crate) fn acknowledged_offset(&self) -> i64 {
         self.acknowledged(&self.role.load())
     }
 
@@ -228,7 +228,7 @@ impl Partition {
     }
 
     /// Requests a sync if appends wait for one, as after the log was moved to another directory.
-    pub fn resume_syncs(self: &Arc<Self>) {
+    pub(crate) fn resume_syncs(self: &Arc<Self>) {
         if !self.waits.lock().list.is_empty() {
             self.ask_for_sync();
         }
@@ -239,7 +239,7 @@ impl Partition {
     ///
     /// The leader does not sync earlier, because an acknowledgement also needs the followers' syncs, which cannot begin before
     /// this point. So a leader under load syncs once per follower fetch, and not once for every batch or two.
-    pub fn sent_to_follower(self: &Arc<Self>, offset: i64) {
+    pub(crate) fn sent_to_follower(self: &Arc<Self>, offset: i64) {
         if self.note_sent(offset) {
             self.ask_for_sync();
         }
@@ -290,7 +290,7 @@ impl Partition {
     }
 
     /// Schedules a sync even if nothing is appended. Must be called for a log whose topic id is not yet stored durably on its disk.
-    pub fn sync_soon(self: &Arc<Self>) {
+    pub(crate) fn sync_soon(self: &Arc<Self>) {
         let ms = self.with_config(|config| config.flush_ms);
         let within = Duration::from_millis(u64::try_from(ms).unwrap_or(0)).min(limits::NEW_LOG_SYNC);
         let location = self.location.load_full();

@@ -11,7 +11,7 @@ use super::wakeups;
 
 /// Why appended records were not acknowledged as durable.
 #[derive(Debug, Clone, thiserror::Error)]
-pub enum NotDurable {
+pub(crate) enum NotDurable {
     /// The sync failed; the log directory is offline.
     #[error(transparent)]
     Storage(#[from] StorageError),

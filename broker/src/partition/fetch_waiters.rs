@@ -52,7 +52,7 @@ impl FetchWaiter {
     }
 
     /// Returns once the missing bytes were appended since the fetch was registered.
-    pub async fn satisfied(&self) {
+    pub(crate) async fn satisfied(&self) {
         self.signal.0.notified().await;
     }
 

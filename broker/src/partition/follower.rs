@@ -86,7 +86,7 @@ pub fn judge(answer: &Answer, log: &impl EndOfLog, same: i64) -> NextStep {
 /// The offset to truncate to, given the leader's diverging `epoch` and its end offset. If the follower's log does not have that
 /// epoch, all later epochs are removed, and the next response narrows the divergence down (KIP-279).
 #[must_use]
-pub fn truncation_point((epoch, leader_end): (i32, i64), log: &impl EndOfLog) -> i64 {
+pub(crate) fn truncation_point((epoch, leader_end): (i32, i64), log: &impl EndOfLog) -> i64 {
     match log.epoch_end(epoch) {
         Some((known, end)) if known == epoch => end.min(leader_end),
         Some((_, end)) => end,

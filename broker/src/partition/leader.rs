@@ -34,7 +34,7 @@ pub(crate) use session::SessionActivity;
 const REFUSED_PAUSE: Duration = Duration::from_millis(500);
 
 /// How often a leader checks for stalled followers while requests wait for acknowledgement.
-pub const LOOK_EVERY: Duration = TICK;
+pub(crate) const LOOK_EVERY: Duration = TICK;
 /// The default of `replica.stall.time.max.ms`.
 const DEFAULT_STALL_MAX: Duration = Duration::from_millis(1200);
 
@@ -64,7 +64,7 @@ impl Surroundings<'_> {
 
 /// The leader's state of one follower.
 #[derive(Clone, Debug)]
-pub struct Follower {
+pub(crate) struct Follower {
     /// The follower's broker id.
     pub id: i32,
     /// The broker epoch of the follower's last fetch; -1 if it has not fetched in this leader epoch.
@@ -154,7 +154,7 @@ impl Follower {
 
     /// When the follower was last caught up with the leader's log end offset.
     #[must_use]
-    pub fn caught_up_at(&self) -> Option<Duration> {
+    pub(crate) fn caught_up_at(&self) -> Option<Duration> {
         let session = self.activity.as_ref().filter(|_| self.was_at_end());
         self.caught_up_at.max(session.map(|session| session.fetched_at.get()))
     }
@@ -332,7 +332,7 @@ impl Leader {
 
     /// The log end offset when this leader epoch began.
     #[must_use]
-    pub fn epoch_start(&self) -> i64 {
+    pub(crate) fn epoch_start(&self) -> i64 {
         self.epoch_start
     }
 
@@ -350,7 +350,7 @@ impl Leader {
 
     /// The other replicas.
     #[must_use]
-    pub fn followers(&self) -> &[Follower] {
+    pub(crate) fn followers(&self) -> &[Follower] {
         &self.followers
     }
 
@@ -379,7 +379,7 @@ impl Leader {
     /// Whether a follower in the maximal ISR has regarded this broker as the leader at `then` or later, or the maximal ISR has no
     /// followers.
     #[must_use]
-    pub fn is_followed_since(&self, then: Duration) -> bool {
+    pub(crate) fn is_followed_since(&self, then: Duration) -> bool {
         let mut others = self.followers.iter().filter(|follower| self.counts(follower.id)).peekable();
         others.peek().is_none()
             || others.any(|follower| follower.followed_at() >= then && !follower.followed_at().is_zero())
@@ -405,7 +405,7 @@ impl Leader {
 
     /// A follower's log start offset, as it last reported it.
     #[must_use]
-    pub fn log_start_of(&self, id: i32) -> Option<i64> {
+    pub(crate) fn log_start_of(&self, id: i32) -> Option<i64> {
         self.followers.iter().find(|follower| follower.id == id).map(|follower| follower.log_start)
     }
 
@@ -458,7 +458,7 @@ impl Leader {
     /// Records the session of the follower's latest fetch. A fetch that continues a session proves that the follower received the
     /// previous response, so it still regarded this broker as the leader when the previous fetch arrived. The arrival time of the
     /// latest fetch proves nothing: if this process was paused, the request may have waited in the socket for a long time.
-    pub fn went_on(&mut self, id: i32, session: Option<i32>) {
+    pub(crate) fn went_on(&mut self, id: i32, session: Option<i32>) {
         let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id) else { return };
         if session.is_some() && follower.session == session {
             follower.followed_at = follower.fetched_before;

@@ -51,7 +51,7 @@ impl LogRef {
     }
 
     /// The sync threads of this log's directory. After a move, they differ from the partition's current ones.
-    pub fn flusher(&self) -> &Arc<Flusher> {
+    pub(crate) fn flusher(&self) -> &Arc<Flusher> {
         &self.0.flusher
     }
 }

@@ -112,7 +112,7 @@ impl Role {
 
 /// What a replica is to do after a change of the metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RoleTask {
+pub(crate) enum RoleTask {
     /// The replica is the leader, and fetches nothing.
     Lead,
     /// The replica must fetch from `leader` in `epoch`.
@@ -262,7 +262,7 @@ impl Partition {
     }
 
     /// Checks that this broker is the leader, and that the request's leader epoch is current. An epoch of -1 is not checked.
-    pub fn check_leader(&self, known_epoch: i32) -> Result<(), NotServed> {
+    pub(crate) fn check_leader(&self, known_epoch: i32) -> Result<(), NotServed> {
         let role = self.role.load();
         check_epoch(known_epoch, role.epoch)?;
         if role.leads() { Ok(()) } else { Err(role.not_leader()) }
@@ -270,7 +270,7 @@ impl Partition {
 
     /// Checks that a consumer may read from this replica, as the leader or a follower (KIP-392), and that its leader epoch is
     /// current.
-    pub fn check_replica(&self, known_epoch: i32) -> Result<(), NotServed> {
+    pub(crate) fn check_replica(&self, known_epoch: i32) -> Result<(), NotServed> {
         let role = self.role.load();
         check_epoch(known_epoch, role.epoch)?;
         if role.is_suspended || role.leader == PartitionImage::NO_LEADER && !role.leads() {
@@ -281,7 +281,7 @@ impl Partition {
 
     /// Checks that the high watermark has reached the start of this leader epoch. Until then, records that an earlier leader
     /// committed may be above it (KIP-207).
-    pub fn check_high_watermark(&self) -> Result<(), NotServed> {
+    pub(crate) fn check_high_watermark(&self) -> Result<(), NotServed> {
         let role = self.role.load();
         match role.leading() {
             Some(leading) if self.log().high_watermark() < leading.state.lock().epoch_start() => {
@@ -310,7 +310,7 @@ impl Partition {
     }
 
     /// Whether this broker leads.
-    pub fn is_leader(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.role.load().leads()
     }
 
@@ -328,7 +328,7 @@ impl Partition {
     /// Whether this broker is the leader and has recent proof of it: a response from the controller, or fetches from in-sync
     /// followers. Without that, another broker may have been elected while this one was frozen or partitioned, and a response
     /// from local state alone may be stale.
-    pub fn leadership_confirmed(&self) -> bool {
+    pub(crate) fn leadership_confirmed(&self) -> bool {
         let role = self.role.load();
         let Some(leading) = role.leading() else { return role.leads() };
         let view = &leading.view;
@@ -352,7 +352,7 @@ impl Partition {
 
     /// Whether this log's end is known to be the partition's end. That is false on a follower, and on a leader that may have been
     /// replaced. It matters because a consumer resets its position if its offset is reported as beyond the end.
-    pub fn knows_end(&self) -> bool {
+    pub(crate) fn knows_end(&self) -> bool {
         // A leader that is alone in the ISR has no follower to confirm its leadership, and on the active controller's node the
         // controller confirms it only on demand. Without this case, such a leader would never know the partition's end.
         let is_undisputed = |leading: &Leading| self.is_alone_with_elr(leading) && !leading.view.is_unanswered();
@@ -368,13 +368,13 @@ impl Partition {
     }
 
     /// The leader and the leader epoch, according to this broker's metadata.
-    pub fn leader_and_epoch(&self) -> (i32, i32) {
+    pub(crate) fn leader_and_epoch(&self) -> (i32, i32) {
         let role = self.role.load();
         (role.leader, role.epoch)
     }
 
     /// Whether this broker is the leader of a partition that has followers.
-    pub fn leads_others(&self) -> bool {
+    pub(crate) fn leads_others(&self) -> bool {
         self.role.load().leading().is_some()
     }
 
@@ -391,7 +391,7 @@ impl Partition {
     }
 
     /// Calls `look` with the leader's state, if this broker is a leader with followers.
-    pub fn with_leader<T>(&self, look: impl FnOnce(&Leader) -> T) -> Option<T> {
+    pub(crate) fn with_leader<T>(&self, look: impl FnOnce(&Leader) -> T) -> Option<T> {
         let role = self.role.load();
         role.leading().map(|leading| look(&leading.state.lock()))
     }
@@ -405,7 +405,7 @@ impl Partition {
 
     /// The preferred read replica for a consumer in `rack`: of the in-sync followers in that rack for which `serves` is true, the
     /// one with the highest offset. `None` if the leader is in that rack, no follower qualifies, or selection by rack is off.
-    pub fn near(&self, rack: &str, serves: impl Fn(&Follower) -> bool) -> Option<i32> {
+    pub(crate) fn near(&self, rack: &str, serves: impl Fn(&Follower) -> bool) -> Option<i32> {
         let role = self.role.load();
         let leading = role.leading().filter(|leading| leading.view.selects_by_rack())?;
         let brokers = leading.view.brokers();
@@ -444,7 +444,7 @@ impl Partition {
     ///
     /// # Errors
     /// The broker is not a replica, its broker epoch is stale, or this broker is not the leader in `epoch`.
-    pub fn replica_fetched(
+    pub(crate) fn replica_fetched(
         self: &Arc<Self>,
         epoch: i32,
         (replica, broker_epoch, session): (i32, i64, Option<i32>),
@@ -498,7 +498,7 @@ impl Partition {
 
     /// Acts on the followers' state: advances the high watermark, completes waiting appends, and proposes an ISR change if a
     /// follower has caught up or fallen behind.
-    pub fn update_replicas(self: &Arc<Self>) {
+    pub(crate) fn update_replicas(self: &Arc<Self>) {
         let role = self.role.load();
         let Some(leading) = role.leading() else { return };
         let proposal = self.around(leading, |around| {
@@ -556,7 +556,7 @@ impl Partition {
     }
 
     /// Applies the controller's response to a proposed ISR change.
-    pub fn isr_answered(self: &Arc<Self>, proposal: &Proposal, answer: Answer) {
+    pub(crate) fn isr_answered(self: &Arc<Self>, proposal: &Proposal, answer: Answer) {
         let role = self.role.load();
         let Some(leading) = role.leading().filter(|_| role.epoch == proposal.leader_epoch) else { return };
         if leading.state.lock().answered(proposal.number, answer) {
@@ -567,7 +567,7 @@ impl Partition {
     }
 
     /// Whether `proposal` is still pending.
-    pub fn is_proposed(&self, proposal: &Proposal) -> bool {
+    pub(crate) fn is_proposed(&self, proposal: &Proposal) -> bool {
         let role = self.role.load();
         role.epoch == proposal.leader_epoch
             && role.leading().is_some_and(|leading| leading.state.lock().proposed() == Some(proposal))
@@ -695,7 +695,7 @@ impl Partition {
 
 /// Why a follower's fetch is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ReplicaRefused {
+pub(crate) enum ReplicaRefused {
     /// This broker does not lead.
     #[error(transparent)]
     NotServed(#[from] NotServed),

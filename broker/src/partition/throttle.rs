@@ -43,18 +43,18 @@ struct Bucket {
 
 /// A token bucket that limits replication traffic to a rate. A broker has one for each direction.
 #[derive(Debug, Default)]
-pub struct Throttle(Mutex<Bucket>);
+pub(crate) struct Throttle(Mutex<Bucket>);
 
 impl Throttle {
     /// Whether more bytes may be transferred at `rate`, in bytes a second.
-    pub fn is_open(&self, rate: f64, now: Duration) -> bool {
+    pub(crate) fn is_open(&self, rate: f64, now: Duration) -> bool {
         let mut bucket = self.0.lock();
         bucket.fill(rate, now);
         bucket.left > 0.0
     }
 
     /// Records that `bytes` were transferred.
-    pub fn spend(&self, bytes: usize) {
+    pub(crate) fn spend(&self, bytes: usize) {
         self.0.lock().left -= bytes as f64;
     }
 }

@@ -19,7 +19,7 @@ pub(crate) mod legacy;
 
 /// Why the records of a produced batch are rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum IntakeError {
+pub(crate) enum IntakeError {
     /// The records cannot be decompressed or parsed.
     #[error("{0}")]
     Malformed(DecodeError),
@@ -63,7 +63,7 @@ pub enum IntakeError {
 
 /// An invalid record in a produced batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecordFault {
+pub(crate) struct RecordFault {
     /// The record's index in the batch.
     pub index: usize,
     /// Why the record is invalid.

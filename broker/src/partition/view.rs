@@ -72,7 +72,7 @@ pub(crate) struct DiscardedAcks {
 pub type Brokers = HashMap<i32, BrokerView>;
 
 /// A change of in-sync replicas that waits to be sent.
-pub struct IsrRequest {
+pub(crate) struct IsrRequest {
     /// The partition whose ISR is to change.
     pub partition: Weak<Partition>,
     /// The proposed ISR change.
@@ -196,18 +196,18 @@ impl View {
     /// Whether `image` still has this broker's registration from before its restart. The broker must then not lead any partition:
     /// it may have lost unsynced records, and if it appended others in the same leader epoch, its followers could not detect the
     /// divergence.
-    pub fn is_of_former_life(&self, image: &Image) -> bool {
+    pub(crate) fn is_of_former_life(&self, image: &Image) -> bool {
         let own = image.brokers.get(&self.node);
         own.is_some_and(|own| own.registration.incarnation != self.incarnation)
     }
 
     /// Whether the last applied metadata still has this broker's registration from before its restart.
-    pub fn is_in_former_life(&self) -> bool {
+    pub(crate) fn is_in_former_life(&self) -> bool {
         self.in_former_life.load(Ordering::Acquire)
     }
 
     /// This broker's current broker epoch; -1 before its registration.
-    pub fn node_epoch(&self) -> i64 {
+    pub(crate) fn node_epoch(&self) -> i64 {
         self.node_epoch.load(Ordering::Acquire)
     }
 
@@ -225,7 +225,7 @@ impl View {
 
     /// Whether the lease from the controller's last confirmation is still valid. The lease also expires while this process is
     /// paused, which the process could not otherwise detect.
-    pub fn is_heard(&self) -> bool {
+    pub(crate) fn is_heard(&self) -> bool {
         self.clock.monotonic().as_millis() < u128::from(self.heard_until.load(Ordering::Acquire))
     }
 
@@ -301,7 +301,7 @@ impl View {
     }
 
     /// `replica.lag.time.max.ms`.
-    pub fn lag_max(&self) -> Duration {
+    pub(crate) fn lag_max(&self) -> Duration {
         self.lag_max
     }
 
@@ -331,7 +331,7 @@ impl View {
     }
 
     /// Whether consumers are sent to replicas of their own rack (KIP-392).
-    pub fn selects_by_rack(&self) -> bool {
+    pub(crate) fn selects_by_rack(&self) -> bool {
         self.selects_by_rack
     }
 
@@ -395,7 +395,7 @@ impl View {
     }
 
     /// Waits until ISR changes are queued for the controller, and takes all of them.
-    pub async fn isr_requests(&self) -> Vec<IsrRequest> {
+    pub(crate) async fn isr_requests(&self) -> Vec<IsrRequest> {
         loop {
             let asked = self.has_isr_requests.notified();
             let requests = self.isr_requests_now();
@@ -407,7 +407,7 @@ impl View {
     }
 
     /// Takes the queued ISR changes, without waiting.
-    pub fn isr_requests_now(&self) -> Vec<IsrRequest> {
+    pub(crate) fn isr_requests_now(&self) -> Vec<IsrRequest> {
         std::mem::take(&mut *self.isr_requests.lock())
     }
 
@@ -483,7 +483,7 @@ impl View {
     }
 
     /// Waits until roles have changed, and takes the latest task of each affected partition.
-    pub async fn role_tasks(&self) -> Vec<(Arc<Partition>, RoleTask)> {
+    pub(crate) async fn role_tasks(&self) -> Vec<(Arc<Partition>, RoleTask)> {
         loop {
             let changed = self.has_role_tasks.notified();
             let tasks = std::mem::take(&mut *self.role_tasks.lock());

@@ -8,7 +8,7 @@ use jackdaw_broker_core::fetch::session::{INITIAL_EPOCH, NO_SESSION, Params};
 
 /// The session fields and partitions of one Fetch request.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Ask<K> {
+pub(crate) struct Ask<K> {
     /// The session id; 0 requests a new session.
     pub session_id: i32,
     /// The session epoch.
@@ -21,7 +21,7 @@ pub struct Ask<K> {
 
 /// A follower's fetch session with one leader.
 #[derive(Debug)]
-pub struct FetchSession<K> {
+pub(crate) struct FetchSession<K> {
     id: i32,
     epoch: i32,
     wanted: HashMap<K, Params>,
@@ -99,16 +99,8 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
         Ask { session_id: self.id, session_epoch: self.epoch, partitions, forgotten }
     }
 
-    /// Replaces all partitions with `wanted`, and returns the next request. The caller must then either record the response or
-    /// reset the session.
-    pub fn ask(&mut self, wanted: &HashMap<K, Params>) -> Ask<K> {
-        self.changed.extend(self.wanted.extract_if(|key, _| !wanted.contains_key(key)).map(|(key, _)| key));
-        wanted.iter().for_each(|(key, params)| self.set(*key, *params));
-        self.next_request()
-    }
-
     /// Records a successful response with this session id, and advances the session epoch.
-    pub fn answered(&mut self, session_id: i32) {
+    pub(crate) fn answered(&mut self, session_id: i32) {
         if session_id == NO_SESSION {
             self.forget();
             return;
@@ -123,7 +115,7 @@ impl<K: Copy + Eq + Hash> FetchSession<K> {
     }
 
     /// Resets the session when it is lost or its state at the leader is unknown. The next request is a full one.
-    pub fn forget(&mut self) {
+    pub(crate) fn forget(&mut self) {
         (self.id, self.epoch) = (NO_SESSION, INITIAL_EPOCH);
     }
 }

@@ -137,7 +137,7 @@ impl Topics {
     }
 
     /// Creates topics that clients mentioned, with the broker's defaults; one that has come to be meanwhile is fine.
-    pub fn auto_create(&self, topics: &[String]) -> Vec<Result<Arc<Topic>, CreateTopicError>> {
+    pub(crate) fn auto_create(&self, topics: &[String]) -> Vec<Result<Arc<Topic>, CreateTopicError>> {
         let commands: Vec<_> = topics.iter().map(|name| CreateTopic::with_defaults(name)).collect();
         let results = self.create(&commands, false);
         let registry = self.hosting.registry.load();
@@ -256,7 +256,7 @@ impl Topics {
     ///
     /// # Errors
     /// This node is not the active controller, or the metadata cannot be stored.
-    pub fn allocate_producer_ids(&self) -> Result<Range<i64>, ChangeError> {
+    pub(crate) fn allocate_producer_ids(&self) -> Result<Range<i64>, ChangeError> {
         self.store.change(|catalog| {
             let (record, first) = catalog.allocate_producer_ids(self.store.node_id);
             (vec![record], first..first + PRODUCER_ID_BLOCK)

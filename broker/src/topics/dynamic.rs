@@ -15,7 +15,7 @@ const MIN_ISR: &str = "min.insync.replicas";
 
 /// Why settings of a broker were not changed.
 #[derive(Debug, thiserror::Error)]
-pub enum AlterBrokerConfigsError<E> {
+pub(crate) enum AlterBrokerConfigsError<E> {
     /// The caller's own check.
     #[error("{0}")]
     Refused(E),
@@ -32,7 +32,7 @@ impl Topics {
     ///
     /// # Errors
     /// Nothing was changed then.
-    pub fn alter_broker_configs<E>(
+    pub(crate) fn alter_broker_configs<E>(
         &self,
         broker: Option<i32>,
         validate_only: bool,
@@ -69,7 +69,7 @@ impl Topics {
     ///
     /// # Errors
     /// Nothing was changed then.
-    pub fn alter_group_configs<E>(
+    pub(crate) fn alter_group_configs<E>(
         &self,
         group: &str,
         change: impl FnOnce(&Configs) -> Result<Configs, E>,
@@ -83,7 +83,7 @@ impl Topics {
     ///
     /// # Errors
     /// Nothing was changed then.
-    pub fn alter_client_metrics<E>(
+    pub(crate) fn alter_client_metrics<E>(
         &self,
         name: &str,
         change: impl FnOnce(&Configs) -> Result<Configs, E>,

@@ -80,7 +80,7 @@ impl From<ChangeError> for NotChanged {
 
 /// Why configs were not changed.
 #[derive(Debug, thiserror::Error)]
-pub enum AlterConfigsError<E> {
+pub(crate) enum AlterConfigsError<E> {
     /// The caller's own check.
     #[error("{0}")]
     Refused(E),

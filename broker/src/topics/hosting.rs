@@ -32,7 +32,7 @@ const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Called after each publication, in order, on the thread that publishes: it must not take long. Logs that were created
 /// are published too, so several calls may have the same image.
-pub type Listener = dyn Fn(&Arc<Registry>) + Send + Sync;
+pub(crate) type Listener = dyn Fn(&Arc<Registry>) + Send + Sync;
 
 /// The replicas of this broker, and the published metadata.
 pub(super) struct Hosting {

@@ -20,7 +20,7 @@ use crate::spawn::Supervisor;
 
 /// A log directory that could not be opened. The others serve without it.
 #[derive(Clone, Debug)]
-pub struct FailedDir {
+pub(crate) struct FailedDir {
     /// As `log.dirs` names it.
     pub path: PathBuf,
     /// Why.

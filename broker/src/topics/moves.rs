@@ -34,7 +34,7 @@ const MAX_MOVABLE_NAME: usize = 255 - (1 + 32 + "-future".len());
 
 /// Why a partition is not moved.
 #[derive(Debug, thiserror::Error)]
-pub enum MoveError {
+pub(crate) enum MoveError {
     #[error("the partition does not exist")]
     UnknownPartition,
     #[error("the partition is offline")]
@@ -51,7 +51,7 @@ pub enum MoveError {
 
 /// A partition that is being moved, as DescribeLogDirs shows it.
 #[derive(Clone, Debug)]
-pub struct FutureReplica {
+pub(crate) struct FutureReplica {
     pub topic: Arc<str>,
     pub partition: i32,
     pub size_bytes: u64,

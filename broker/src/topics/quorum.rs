@@ -182,7 +182,7 @@ impl MetadataQuorum {
     }
 
     /// The node of openraft, on a voter.
-    pub fn as_voter(&self) -> Option<&Quorum<MetadataMachine>> {
+    pub(crate) fn as_voter(&self) -> Option<&Quorum<MetadataMachine>> {
         match &self.node {
             Node::Voter(quorum) => Some(quorum),
             Node::Observer(_) => None,
@@ -190,7 +190,7 @@ impl MetadataQuorum {
     }
 
     /// The observer, on a broker that is no voter.
-    pub fn as_observer(&self) -> Option<&Observer<MetadataMachine>> {
+    pub(crate) fn as_observer(&self) -> Option<&Observer<MetadataMachine>> {
         match &self.node {
             Node::Voter(_) => None,
             Node::Observer(observer) => Some(observer),
@@ -223,7 +223,7 @@ impl MetadataQuorum {
     }
 
     /// Whether a majority of the voters confirms now that this node leads them; all that they had agreed on is applied then.
-    pub async fn is_confirmed(&self) -> bool {
+    pub(crate) async fn is_confirmed(&self) -> bool {
         let Some(quorum) = self.as_voter().cloned() else { return false };
         // On its own threads, where its timers are.
         self.handle.spawn(spawn::boxed(async move { quorum.is_confirmed().await })).await.unwrap_or(false)
@@ -319,7 +319,7 @@ impl MetadataQuorum {
     }
 
     /// Whether this node is a controller that no quorum has taken in yet.
-    pub fn is_stranger(&self) -> bool {
+    pub(crate) fn is_stranger(&self) -> bool {
         self.as_voter().is_some_and(|quorum| !quorum.members().contains_key(&self.id))
     }
 

@@ -153,7 +153,7 @@ impl Registry {
     }
 
     /// Topics with partitions that should be here, and whose logs could not be made yet.
-    pub fn unmade(&self) -> impl ExactSizeIterator<Item = Uuid> {
+    pub(crate) fn unmade(&self) -> impl ExactSizeIterator<Item = Uuid> {
         self.unmade.iter().copied()
     }
 

@@ -118,7 +118,7 @@ pub struct Store {
 }
 
 /// Policy of the metadata log: nothing is refused for its size or time, and nothing of it is ever deleted.
-pub fn log_config() -> LogConfig {
+pub(crate) fn log_config() -> LogConfig {
     LogConfig {
         max_message_bytes: i32::MAX as usize,
         timestamp_before_max_ms: i64::MAX,
@@ -129,7 +129,7 @@ pub fn log_config() -> LogConfig {
 }
 
 /// Where this node keeps the quorum's files, and the metadata log of an earlier release, if it has one to be taken over.
-pub struct QuorumDir {
+pub(crate) struct QuorumDir {
     pub folder: PathBuf,
     pub earlier: Option<Store>,
 }
@@ -139,7 +139,7 @@ impl QuorumDir {
     ///
     /// # Errors
     /// There are two, or the one that there was is not here.
-    pub fn find(
+    pub(crate) fn find(
         metadata: Option<&Path>,
         dirs: &[Arc<LogDir>],
         failed: &[FailedDir],
@@ -348,7 +348,7 @@ fn absent(dirs: &[Arc<LogDir>], failed: &[FailedDir]) -> MetadataError {
 }
 
 /// Whether this log is the metadata log.
-pub fn is_metadata(log: &Log) -> bool {
+pub(crate) fn is_metadata(log: &Log) -> bool {
     log.topic() == CLUSTER_METADATA
 }
 

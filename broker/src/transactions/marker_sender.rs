@@ -30,7 +30,7 @@ const VERSION: i16 = 1;
 
 impl Transactions {
     /// Starts a task that sends the markers of each decided transaction. Runs until the future is dropped.
-    pub async fn run_markers(self: Arc<Self>, broker: Arc<Broker>) {
+    pub(crate) async fn run_markers(self: Arc<Self>, broker: Arc<Broker>) {
         let Some(mut decided) = self.decided.lock().take() else { return };
         while let Some(decided) = decided.recv().await {
             drop(tokio::spawn(spawn::job(send_markers(self.shards.clone(), broker.clone(), decided))));

@@ -136,7 +136,7 @@ impl<'a> Header<'a> {
     /// Bytes after the length field.
     #[inline]
     #[must_use]
-    pub fn batch_length(&self) -> i32 {
+    pub(crate) fn batch_length(&self) -> i32 {
         i32::from_be_bytes(self.field(8))
     }
 
@@ -301,7 +301,7 @@ impl std::fmt::Debug for Header<'_> {
 /// Checks that `bytes` are exactly one whole batch as a producer may send it: at least one record, offsets without
 /// gaps, known codec, CRC. One pass over the bytes, no allocation. The records themselves are not looked at.
 #[inline]
-pub fn verify_produced(bytes: &[u8]) -> Result<Header<'_>, BatchError> {
+pub(crate) fn verify_produced(bytes: &[u8]) -> Result<Header<'_>, BatchError> {
     let header = Header::parse(bytes)?;
     let (records, last_offset_delta) = (header.record_count(), header.last_offset_delta());
     if records < 1 || last_offset_delta != records - 1 {

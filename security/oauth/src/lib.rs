@@ -13,4 +13,4 @@ pub mod sasl;
 mod tokens;
 
 pub use http::fetch;
-pub use tokens::{discard, token};
+pub use tokens::token;

@@ -103,7 +103,7 @@ pub async fn token(endpoint: &TokenEndpoint, read: fn(&str) -> Result<Vec<u8>, S
 }
 
 /// Drops the cached token after a failed authentication: its signing key may have been withdrawn.
-pub fn discard(endpoint: &TokenEndpoint) {
+pub(crate) fn discard(endpoint: &TokenEndpoint) {
     let entry = entry(endpoint);
     entry.state.lock().grant.take_if(|(_, requested)| requested.elapsed() >= MIN_AGE_TO_DISCARD);
 }

@@ -247,18 +247,6 @@ impl Index {
         rights
     }
 
-    /// An ACL that denies the operation. Only the ACLs for this principal and resource are examined.
-    pub fn denial(
-        &self,
-        principal: &Principal,
-        host: IpAddr,
-        operation: Operation,
-        resource_type: ResourceType,
-        name: &str,
-    ) -> Option<&Acl> {
-        self.deciding(Permission::Deny, principal, host, operation, resource_type, name)
-    }
-
     /// An ACL with this permission for the operation. Only the ACLs for this principal and resource are examined.
     pub fn deciding(
         &self,

@@ -130,7 +130,7 @@ impl Identity {
     ///
     /// # Errors
     /// One of them is missing, or the key has another password.
-    pub fn from_pem(chain: &[u8], key: &[u8], password: Option<&str>) -> Result<Identity, StoreError> {
+    pub(crate) fn from_pem(chain: &[u8], key: &[u8], password: Option<&str>) -> Result<Identity, StoreError> {
         let chain = pem::certificates(chain)?;
         let key = pem::key(key, password)?;
         Identity { chain, key }.completed()

@@ -3,8 +3,8 @@
 use uuid::Uuid;
 
 use crate::checkpoint::{
-    Meta, decode_epoch_lines, decode_meta, decode_offset_lines, decode_partition_metadata, decode_uuid,
-    encode_epoch_lines, encode_meta, encode_offsets, encode_partition_metadata, encode_uuid,
+    Meta, decode_epoch_lines, decode_meta, decode_offset_lines, decode_partition_metadata, decode_uuid, encode_meta,
+    encode_offsets, encode_partition_metadata, encode_uuid,
 };
 use crate::epochs::EpochStart;
 use crate::producers::{Producers, decode_snapshot, encode_snapshot_for_kafka};
@@ -88,11 +88,6 @@ pub fn encode_checkpoint<'a>(entries: impl IntoIterator<Item = (&'a str, i32, i6
 pub fn epoch_starts(bytes: &[u8]) -> Result<Vec<EpochStart>, String> {
     let lines = decode_epoch_lines(bytes)?;
     Ok(lines.into_iter().map(|line| EpochStart { epoch: line.epoch, start_offset: line.start_offset }).collect())
-}
-
-/// The file of leader epochs.
-pub fn encode_epoch_starts(starts: &[EpochStart]) -> Vec<u8> {
-    encode_epoch_lines(starts.iter().map(|start| (start.epoch, start.start_offset)))
 }
 
 /// The topic id of a `partition.metadata`.

@@ -62,7 +62,8 @@ pub mod sweep;
 
 pub use cache::CacheStats;
 pub use error::{Error, Result};
-pub use layout::envelope::{FORMAT, seal, unseal};
+pub(crate) use layout::envelope::unseal;
+pub use layout::envelope::{FORMAT, seal};
 pub use layout::manifest::{Manifest, PageRef};
 pub use layout::names::{Kind, ObjectId, PartitionId, Purpose, TOPICS_DIR, parse_key, topic_dir};
 pub use layout::segment::{EndState, SegmentRef};

@@ -51,7 +51,7 @@ pub fn token_for_another_store(token: Uuid) -> Uuid {
 }
 
 /// The token of this owner number.
-pub async fn token(store: &Store, number: u32) -> Result<Uuid> {
+pub(crate) async fn token(store: &Store, number: u32) -> Result<Uuid> {
     let key = key(number);
     let stored = unseal(MAGIC, &key, store.get(&key).await?)?;
     Uuid::from_slice(&stored).map_err(|_| Error::corrupt(&key, "it has no token"))

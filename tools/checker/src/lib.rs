@@ -30,7 +30,7 @@ mod versions;
 
 pub use exercised::Missing;
 pub use history::History;
-pub use read::{Cause, HistoryError, LINE_BYTES_MAX, read};
+pub use read::{Cause, HistoryError, read};
 pub use report::{Anomaly, Finding, Kind, Report, Summary, Weight};
 
 use report::Findings;

@@ -9,7 +9,7 @@ use crate::entry::{Entry, EntryType, Function, Mark, Micro};
 use crate::history::{Group, History, Key, Membership, Moment, Node, Offset, Op, Outcome, Rare, Read, Send, ShareStep};
 
 /// The longest line read, in bytes. A longer one is no history, and would fill the memory before it could be refused.
-pub const LINE_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const LINE_BYTES_MAX: u64 = 64 << 20;
 
 /// Why a history cannot be read.
 #[derive(Debug, Error)]

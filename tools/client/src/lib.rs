@@ -423,7 +423,7 @@ impl Client {
     }
 
     /// How many partitions these topics have; none of those that are not there.
-    pub async fn partition_counts(&self, names: &[&str]) -> Result<BTreeMap<String, i32>, ClientError> {
+    pub(crate) async fn partition_counts(&self, names: &[&str]) -> Result<BTreeMap<String, i32>, ClientError> {
         let answer = self.metadata(Some(names), false).await?;
         let there = answer.topics.iter().filter(|topic| topic.error_code == 0).map(topic_of);
         Ok(there.map(|topic| (topic.name, topic.partitions.len() as i32)).collect())

@@ -29,7 +29,7 @@ impl FileError {
 const SMALL_MAX: u64 = 1 << 30;
 
 /// An open file, read by position.
-pub struct OnDisk {
+pub(crate) struct OnDisk {
     file: File,
     pub(crate) len: u64,
 }

@@ -20,7 +20,7 @@ pub static PROFILE: OnceLock<Profile> = OnceLock::new();
 static TARGET: OnceLock<String> = OnceLock::new();
 
 /// Records what the command has opened, such as `Cluster HOST:PORT`. Only the first call counts.
-pub fn set(target: &str, profile: Option<&Profile>) {
+pub(crate) fn set(target: &str, profile: Option<&Profile>) {
     let profile = profile.map(|it| format!(" (profile {})", it.name)).unwrap_or_default();
     TARGET.get_or_init(|| format!("{target}{profile}"));
 }

@@ -21,7 +21,7 @@ const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
 /// Whether the setting can change without a restart. Kafka would also change listeners, setting by setting and per broker; Jackdaw
 /// reads those at start only, but their keys and certificates whenever they change.
-pub fn is_dynamic(def: &Def) -> bool {
+pub(crate) fn is_dynamic(def: &Def) -> bool {
     matches!(def.update, Update::ClusterWide) || def.name == CORDONED_LOG_DIRS || tls::is_dynamic(def)
 }
 
@@ -29,7 +29,7 @@ pub fn is_dynamic(def: &Def) -> bool {
 ///
 /// # Errors
 /// An unknown name, or a setting that needs a restart.
-pub fn check_names<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<(), NameError> {
+pub(crate) fn check_names<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<(), NameError> {
     for name in names {
         let Some(def) = table::broker().get(table::base_name(name)) else {
             let nearest = table::nearest(name, table::broker());

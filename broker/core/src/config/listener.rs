@@ -83,7 +83,7 @@ pub struct Listener {
 
 impl Listener {
     /// Whether the listener is bound to every address of the machine.
-    pub fn is_wildcard(&self) -> bool {
+    pub(crate) fn is_wildcard(&self) -> bool {
         is_wildcard(&self.host)
     }
 }

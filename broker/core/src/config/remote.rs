@@ -8,17 +8,17 @@ use super::values::Values;
 use crate::metadata::names;
 
 /// The broker setting that enables tiered storage.
-pub const URL: &str = "remote.log.storage.url";
+pub(crate) const URL: &str = "remote.log.storage.url";
 /// The topic setting that enables tiered storage.
-pub const ENABLE: &str = "remote.storage.enable";
+pub(crate) const ENABLE: &str = "remote.storage.enable";
 /// The topic setting without which [`ENABLE`] cannot become false.
-pub const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
+pub(crate) const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
 /// The broker setting that suspends expiry and sweeping.
 pub const DELETION_HOLD: &str = "log.deletion.hold.until.ms";
 /// The value of [`DELETION_HOLD`] from a restore until the active controller sets the time.
 pub const HOLD_NOT_STARTED: i64 = -1;
 /// The topic setting that enables backups.
-pub const BACKUP: &str = "remote.backup.enable";
+pub(crate) const BACKUP: &str = "remote.backup.enable";
 pub(crate) const BACKUP_DEFAULT: &str = "log.remote.backup.enable";
 
 const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";

@@ -25,11 +25,13 @@ use std::sync::LazyLock;
 
 use super::definition::Def;
 
-pub use own::{
-    CHECK_COMPRESSED_RECORDS, DELETION_PROTECTION, METRICS_LISTENER, RETENTION_HOLD_GROUPS, RETENTION_HOLD_MAX_BYTES,
+pub use own::METRICS_LISTENER;
+pub(crate) use own::{
+    CHECK_COMPRESSED_RECORDS, DELETION_PROTECTION, RETENTION_HOLD_GROUPS, RETENTION_HOLD_MAX_BYTES,
     RETENTION_HOLD_MAX_MS, WRITE_CACHING,
 };
-pub use synonyms::{Synonym, Unit, broker_synonyms, group_synonym, topic_synonyms};
+pub use synonyms::{Synonym, Unit};
+pub(crate) use synonyms::{broker_synonyms, group_synonym, topic_synonyms};
 
 type Table = BTreeMap<&'static str, &'static Def>;
 
@@ -86,7 +88,7 @@ pub fn client_metrics() -> &'static BTreeMap<&'static str, &'static Def> {
 }
 
 /// The known name most like `name`, if any is like it.
-pub fn nearest(name: &str, table: &BTreeMap<&'static str, &'static Def>) -> Option<&'static str> {
+pub(crate) fn nearest(name: &str, table: &BTreeMap<&'static str, &'static Def>) -> Option<&'static str> {
     const LIKE: f64 = 0.85;
     /// No longer one is so like a known one. A request may have thousands of 32 KiB, and to compare one of those takes half a second.
     const LONGEST: usize = 300;

@@ -71,7 +71,7 @@ pub struct UnsupportedLevel {
 ///
 /// # Errors
 /// The first feature that it lacks.
-pub fn check_generation(image: &Image, generation: u16) -> Result<(), UnsupportedLevel> {
+pub(crate) fn check_generation(image: &Image, generation: u16) -> Result<(), UnsupportedLevel> {
     let is_lacking = |feature: &&Feature| feature.generation().is_some_and(|needed| generation < needed);
     match features::ALL.iter().filter(is_lacking).find(|feature| feature.is_enabled(image)) {
         Some(feature) => {

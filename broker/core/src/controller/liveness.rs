@@ -21,10 +21,10 @@ use crate::health::backoff::Backoffs;
 use crate::limits::FOLLOWERS_ASK_WITHIN;
 
 /// The pause between two connect probes of a broker that has not reconnected yet.
-pub const CONNECT_PROBE_INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const CONNECT_PROBE_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a new controller waits for a broker's heartbeat before the first connect probe. Running brokers connect
 /// within about this time, and a broker that exited together with the previous controller should be fenced quickly.
-pub const FIRST_CONNECT_PROBE_AFTER: Duration = Duration::from_millis(20);
+pub(crate) const FIRST_CONNECT_PROBE_AFTER: Duration = Duration::from_millis(20);
 
 /// The duration of the lease that a heartbeat response grants. During it, the broker may assume that it still leads its
 /// partitions, so request probes that time out do not fence it.

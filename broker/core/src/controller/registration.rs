@@ -365,7 +365,7 @@ pub enum BrokerEpochError {
 ///
 /// # Errors
 /// The broker is not registered, or has another epoch.
-pub fn check_epoch(image: &Image, broker: i32, epoch: i64) -> Result<(), BrokerEpochError> {
+pub(crate) fn check_epoch(image: &Image, broker: i32, epoch: i64) -> Result<(), BrokerEpochError> {
     match image.brokers.get(&broker) {
         None => Err(BrokerEpochError::NotRegistered { broker }),
         Some(known) if known.registration.epoch != epoch => {

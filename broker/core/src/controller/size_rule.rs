@@ -107,7 +107,7 @@ fn check_brokers(fetcher: &Sizes, leader: &Sizes) -> Result<(), SizeConflict> {
 ///
 /// # Errors
 /// The first conflict with a broker that is registered, or with the topic that accepts the largest batches.
-pub fn check_registration(image: &Image, broker: i32, registration: &Registration) -> Result<(), SizeConflict> {
+pub(crate) fn check_registration(image: &Image, broker: i32, registration: &Registration) -> Result<(), SizeConflict> {
     let this = sizes(broker, registration, &image.cluster_configs, image.broker_configs.get(&broker));
     check_brokers(&this, &this)?;
     for other in all_sizes(image).filter(|other| other.id != broker) {

@@ -53,7 +53,7 @@ impl Cluster {
         Cluster::in_racks(&(1..=brokers).map(|_| None).collect::<Vec<_>>())
     }
 
-    pub fn in_racks(racks: &[Option<&str>]) -> Cluster {
+    pub(crate) fn in_racks(racks: &[Option<&str>]) -> Cluster {
         let mut cluster = Cluster { catalog: Catalog::default() };
         for (broker, rack) in (1..).zip(racks) {
             let own = registration(broker, i64::from(broker));

@@ -137,7 +137,7 @@ fn check_leader(image: &Image, broker: i32, advance: &Advance, series: Series) -
 ///
 /// # Errors
 /// An upload does not extend this head.
-pub fn advanced(head: &Head, change: &Change) -> Result<Head, Rejection> {
+pub(crate) fn advanced(head: &Head, change: &Change) -> Result<Head, Rejection> {
     match *change {
         Change::Upload(ref upload) => with_upload(head, upload),
         Change::LogStart { offset, .. } if offset < head.log_start => Ok(head.clone()),

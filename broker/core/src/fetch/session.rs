@@ -26,7 +26,7 @@ pub const INITIAL_EPOCH: i32 = 0;
 /// Epoch of a full request that wants no session, and closes the one it names.
 pub const FINAL_EPOCH: i32 = -1;
 /// A session used within this time is not evicted for being idle; one older than this may be evicted by a larger one.
-pub const EVICTION_MS: i64 = 120_000;
+pub(crate) const EVICTION_MS: i64 = 120_000;
 /// Partitions remembered over all sessions together. Without it a client could park a hundred megabytes of names in
 /// each slot. About 300 bytes each.
 pub const MAX_CACHED_PARTITIONS: usize = 500_000;

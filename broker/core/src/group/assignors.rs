@@ -39,7 +39,7 @@ pub struct Member<'a> {
 
 /// An assignor of consumer groups. Each partition of a subscribed topic goes to exactly one of its subscribers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Assignor {
+pub(crate) enum Assignor {
     /// Balances the number of partitions over all topics, and moves as few as it can.
     Uniform,
     /// Gives each subscriber a contiguous range of each topic, so topics of equal size are co-partitioned.
@@ -48,12 +48,12 @@ pub enum Assignor {
 
 impl Assignor {
     /// The assignor that `group.remote.assignor` or `group.consumer.assignors` calls `name`.
-    pub fn named(name: &str) -> Option<Assignor> {
+    pub(crate) fn named(name: &str) -> Option<Assignor> {
         [Assignor::Uniform, Assignor::Range].into_iter().find(|assignor| assignor.name() == name)
     }
 
     /// The name that clients and settings use.
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Assignor::Uniform => "uniform",
             Assignor::Range => "range",
@@ -82,7 +82,7 @@ impl Assignor {
 ///
 /// Every subscribed partition gets a member, and every member that subscribes to one gets a partition. Partitions are
 /// shared only if there are more members than partitions.
-pub fn simple(members: &[Member<'_>], assignable: &Assignment) -> Vec<Assignment> {
+pub(crate) fn simple(members: &[Member<'_>], assignable: &Assignment) -> Vec<Assignment> {
     simple::assign(&Pools::new(members, |topic| Some(assignable.get(topic)?.iter().copied())))
 }
 

@@ -61,7 +61,7 @@ pub(super) type Protocols = Vec<(Arc<str>, Bytes)>;
 /// Invariants: one generation at a time has assignments; every parked request is in exactly one member and is answered
 /// before that member goes; `awaiting_join` and `supported` are counts over `members`.
 #[derive(Debug)]
-pub struct ClassicGroup {
+pub(crate) struct ClassicGroup {
     id: GroupId,
     state: State,
     generation: i32,
@@ -171,7 +171,7 @@ pub struct Committer {
 
 impl ClassicGroup {
     /// A group that nobody has joined yet.
-    pub fn new(id: GroupId, now_ms: Option<i64>) -> ClassicGroup {
+    pub(crate) fn new(id: GroupId, now_ms: Option<i64>) -> ClassicGroup {
         ClassicGroup {
             id,
             state: State::Empty,
@@ -195,7 +195,7 @@ impl ClassicGroup {
     }
 
     /// The group as it was stored: Stable with its members, or Empty.
-    pub fn from_value(id: GroupId, value: GroupValue) -> ClassicGroup {
+    pub(crate) fn from_value(id: GroupId, value: GroupValue) -> ClassicGroup {
         let mut group = ClassicGroup::new(id, value.state_since_ms);
         group.generation = value.generation;
         group.protocol_type = Some(value.protocol_type).filter(|kind| !kind.is_empty());
@@ -215,7 +215,7 @@ impl ClassicGroup {
     }
 
     /// The record that stores the group as it is now.
-    pub fn to_record(&self) -> Record {
+    pub(crate) fn to_record(&self) -> Record {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let value = GroupValue {
             protocol_type: self.protocol_type.clone().unwrap_or_default(),
@@ -240,7 +240,7 @@ impl ClassicGroup {
 
     /// After loading: the members' sessions restart. The group rebalances if it exceeds `group.max.size`, or if it was
     /// stored without a leader, as an unsettled consumer group is when it is downgraded.
-    pub fn resume(&mut self, step: &mut Step) {
+    pub(crate) fn resume(&mut self, step: &mut Step) {
         for (id, member) in &self.members {
             set_timer(step, &self.id, TimerKind::Session(id.clone()), member.session_ms());
         }
@@ -252,7 +252,7 @@ impl ClassicGroup {
     }
 
     /// The state's name.
-    pub fn state(&self) -> StateName {
+    pub(crate) fn state(&self) -> StateName {
         match self.state {
             State::Empty => StateName::Empty,
             State::PreparingRebalance { .. } => StateName::PreparingRebalance,
@@ -262,22 +262,22 @@ impl ClassicGroup {
     }
 
     /// The current generation.
-    pub fn generation(&self) -> i32 {
+    pub(crate) fn generation(&self) -> i32 {
         self.generation
     }
 
     /// The protocol type; `None` while only offsets were stored.
-    pub fn protocol_type(&self) -> Option<&Arc<str>> {
+    pub(crate) fn protocol_type(&self) -> Option<&Arc<str>> {
         self.protocol_type.as_ref()
     }
 
     /// The protocol chosen, where DescribeGroups shows it.
-    pub fn described_protocol(&self) -> &str {
+    pub(crate) fn described_protocol(&self) -> &str {
         if matches!(self.state, State::Stable { .. }) { self.protocol.as_deref().unwrap_or_default() } else { "" }
     }
 
     /// When the group entered its state, if that is known.
-    pub fn state_since_ms(&self) -> Option<i64> {
+    pub(crate) fn state_since_ms(&self) -> Option<i64> {
         self.state_since_ms
     }
 
@@ -287,7 +287,7 @@ impl ClassicGroup {
     }
 
     /// Nobody is in it.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         matches!(self.state, State::Empty)
     }
 
@@ -297,17 +297,17 @@ impl ClassicGroup {
     }
 
     /// Nobody is in it or about to be, and nothing of it was ever stored.
-    pub fn is_trace(&self) -> bool {
+    pub(crate) fn is_trace(&self) -> bool {
         self.is_empty() && self.pending_joins.is_empty() && self.generation == 0 && self.protocol_type.is_none()
     }
 
     /// Everybody has or can fetch the assignment.
-    pub fn is_stable(&self) -> bool {
+    pub(crate) fn is_stable(&self) -> bool {
         matches!(self.state, State::Stable { .. })
     }
 
     /// Forgets the members that were given an id and have not come back with it.
-    pub fn drop_pending(&mut self, step: &mut Step) {
+    pub(crate) fn drop_pending(&mut self, step: &mut Step) {
         while let Some(id) = self.pending_joins.pop_first() {
             cancel_timer(step, &self.id, TimerKind::Session(id));
         }
@@ -328,12 +328,12 @@ impl ClassicGroup {
     }
 
     /// Nobody is in it or about to be.
-    pub fn is_abandoned(&self) -> bool {
+    pub(crate) fn is_abandoned(&self) -> bool {
         self.is_empty() && self.pending_joins.is_empty()
     }
 
     /// The members, as DescribeGroups shows them.
-    pub fn describe_members(&self) -> Vec<DescribedMember> {
+    pub(crate) fn describe_members(&self) -> Vec<DescribedMember> {
         let protocol = match self.state {
             State::Stable { .. } => self.protocol.as_deref(),
             _ => None,
@@ -343,7 +343,7 @@ impl ClassicGroup {
 
     /// Whether offsets of the topic are still in use by the members. Where the subscriptions of consumers cannot be
     /// read, every topic may be.
-    pub fn is_subscribed_to(&self, topic: &str) -> bool {
+    pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         match &self.subscribed_topics {
             Some(topics) => topics.contains(topic),
             None => self.uses_consumer_protocol(),
@@ -351,18 +351,18 @@ impl ClassicGroup {
     }
 
     /// The members are Kafka consumers.
-    pub fn uses_consumer_protocol(&self) -> bool {
+    pub(crate) fn uses_consumer_protocol(&self) -> bool {
         self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
     }
 
     /// The subscriptions of the current generation are known.
-    pub fn knows_subscriptions(&self) -> bool {
+    pub(crate) fn knows_subscriptions(&self) -> bool {
         self.subscribed_topics.is_some()
     }
 
     /// May `committer` commit offsets now, by itself or in a transaction? A member that may is alive, so its session is
     /// prolonged.
-    pub fn admit_commit(
+    pub(crate) fn admit_commit(
         &mut self,
         committer: &Committer,
         in_transaction: bool,

@@ -29,8 +29,7 @@ use super::modern::{Change, Context, Epochs, Members, Topics};
 use super::{GroupError, MemberId};
 use member::{Current, Member, Partition, Spec};
 pub use messages::{
-    ConsumerDescription, ConsumerGroupDescription, Heartbeat, HeartbeatResponse, JOIN_EPOCH, LEAVE_EPOCH,
-    STATIC_LEAVE_EPOCH, TopicFilter,
+    ConsumerDescription, ConsumerGroupDescription, Heartbeat, HeartbeatResponse, JOIN_EPOCH, TopicFilter,
 };
 use regexes::Regexes;
 

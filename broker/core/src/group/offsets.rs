@@ -136,7 +136,7 @@ impl Offsets {
     /// - not at all otherwise: a group at work keeps its offsets.
     ///
     /// An offset committed with a retention time of its own expires at that time instead.
-    pub fn expired(&self, group: &ClassicGroup, now_ms: i64, retention_ms: i64) -> Vec<TopicPartition> {
+    pub(crate) fn expired(&self, group: &ClassicGroup, now_ms: i64, retention_ms: i64) -> Vec<TopicPartition> {
         let empty_since_ms = match group.protocol_type() {
             None => None,
             Some(_) if group.is_empty() => group.state_since_ms(),

@@ -241,7 +241,7 @@ impl Record {
 
 impl GroupValue {
     /// How many bytes [`encode`](Self::encode) makes.
-    pub fn encoded_len(&self) -> usize {
+    pub(crate) fn encoded_len(&self) -> usize {
         let nullable = |text: &Option<Arc<str>>| 2 + text.as_ref().map_or(0, |text| text.len());
         let head = 2 + 2 + self.protocol_type.len() + 4 + nullable(&self.protocol) + nullable(&self.leader) + 8 + 4;
         let member = |member: &MemberValue| {

@@ -9,7 +9,7 @@ mod translate;
 use regex_lite::{Regex, RegexBuilder};
 
 /// The length limit of an expression.
-pub const MAX_PATTERN_BYTES: usize = 16 * 1024;
+pub(crate) const MAX_PATTERN_BYTES: usize = 16 * 1024;
 /// The size limit of a compiled expression. It also bounds the time to compile, and to match each character.
 const MAX_COMPILED_BYTES: usize = 1024 * 1024;
 /// How deeply repetitions, alternations and sequences may nest. The compiler is recursive.

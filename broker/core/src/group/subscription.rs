@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use jackdaw_protocol::wire::Reader;
 
 /// Adds the topics of one member's subscription to `topics`. `None` if the bytes are no subscription.
-pub fn add_topics(subscription: &[u8], topics: &mut BTreeSet<String>) -> Option<()> {
+pub(crate) fn add_topics(subscription: &[u8], topics: &mut BTreeSet<String>) -> Option<()> {
     let mut input = Reader::new(subscription);
     for _ in 0..read_count(&mut input)? {
         topics.insert(input.string("topic").ok()?.to_string());

@@ -16,7 +16,7 @@ const MAX_PERIODS: u32 = 30;
 pub type BrokerAndEpoch = (i32, i64);
 
 /// The backoff after this many verdicts. `lag_max` is `replica.lag.time.max.ms`.
-pub fn period(lag_max: Duration, verdicts: u32) -> Duration {
+pub(crate) fn period(lag_max: Duration, verdicts: u32) -> Duration {
     (lag_max / 3).saturating_mul(2_u32.saturating_pow(verdicts.saturating_sub(1)).min(MAX_PERIODS))
 }
 

@@ -10,7 +10,7 @@ use crate::metadata::image::{Image, PartitionImage, TopicImage};
 use crate::metadata::record::{ElectionDefaults, Record};
 
 /// The most partitions of one metadata change.
-pub const AT_ONCE: usize = 1000;
+pub(crate) const AT_ONCE: usize = 1000;
 
 /// Removes `broker` from the ISR, if another of its members `may_lead`, or of the ELR if there is none. The replica enters the ELR:
 /// the leader may crash before it has committed anything without it.

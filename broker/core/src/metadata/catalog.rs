@@ -21,7 +21,7 @@ use crate::config::topic;
 /// Producer ids handed to a broker at a time. A crash wastes at most one block.
 pub const PRODUCER_ID_BLOCK: i64 = 1000;
 /// Partitions that one request may make. Each costs a directory and some files; Kafka's own bound is 10,000.
-pub const MAX_PARTITIONS_PER_REQUEST: usize = 20_000;
+pub(crate) const MAX_PARTITIONS_PER_REQUEST: usize = 20_000;
 
 /// Checks the overrides of a topic of that name; the error is the message for the client.
 pub type CheckConfigs<'a> = dyn Fn(&str, &Configs) -> Result<(), String> + 'a;

@@ -126,7 +126,7 @@ pub fn has_any(image: &Image) -> bool {
 }
 
 /// Whether the topic of this id exists or can be undeleted.
-pub fn is_known(image: &Image, id: Uuid) -> bool {
+pub(crate) fn is_known(image: &Image, id: Uuid) -> bool {
     image.topic_by_id(id).is_some() || get(image, id).is_some()
 }
 

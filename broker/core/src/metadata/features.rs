@@ -17,7 +17,7 @@ pub struct Feature {
 
 /// From the oldest level that Kafka 4 knows (3.3-IV3) to the first of Kafka 4.4 (4.4-IV0), whose protocol this broker speaks. Web
 /// consoles read the broker's version from it; it has no other effect. The tools of Kafka 4.3 cannot name a higher level.
-pub const METADATA_VERSION: Feature = Feature { name: "metadata.version", min: 7, max: 31, may_fall: false };
+pub(crate) const METADATA_VERSION: Feature = Feature { name: "metadata.version", min: 7, max: 31, may_fall: false };
 /// From level 2 on, the epoch of a transactional producer rises with every transaction (KIP-890).
 pub const TRANSACTION_VERSION: Feature = Feature { name: "transaction.version", min: 0, max: 2, may_fall: true };
 

@@ -52,7 +52,7 @@ pub fn last_uncertain_election(image: &Image, topic: Uuid, partition: i32) -> Op
 }
 
 /// Whether `broker` has registered after a crash, and has not shut down cleanly with all its replicas in the ISR since.
-pub fn has_crashed(image: &Image, broker: i32) -> bool {
+pub(crate) fn has_crashed(image: &Image, broker: i32) -> bool {
     image.crashed_brokers.contains(&broker)
 }
 

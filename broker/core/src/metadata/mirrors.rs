@@ -228,7 +228,7 @@ impl MirrorTopic {
 }
 
 /// Whether a topic setting belongs to this cluster: it is not copied from the source, and can be set on a mirror topic.
-pub fn is_local_setting(name: &str) -> bool {
+pub(crate) fn is_local_setting(name: &str) -> bool {
     const NAMES: [&str; 5] = [
         "deletion.protection.enable",
         "min.insync.replicas",

@@ -59,7 +59,7 @@ pub fn is_internal(name: &str) -> bool {
 
 /// Names with the same key collide: metrics have replaced `.` by `_` since Kafka's first days. None if the name has
 /// neither.
-pub fn collision_key(name: &str) -> Option<String> {
+pub(crate) fn collision_key(name: &str) -> Option<String> {
     name.contains(['.', '_']).then(|| name.replace('.', "_"))
 }
 

@@ -158,7 +158,7 @@ impl<K: Ord, V, S: Summary<K, V>> PersistentMap<K, V, S> {
 }
 
 /// The iterator over the entries of a [`PersistentMap`].
-pub type Iter<'a, K, V> = std::iter::Map<
+pub(crate) type Iter<'a, K, V> = std::iter::Map<
     imbl::ordmap::Iter<'a, Arc<K>, Arc<V>, DefaultSharedPtr>,
     fn((&'a Arc<K>, &'a Arc<V>)) -> (&'a K, &'a V),
 >;

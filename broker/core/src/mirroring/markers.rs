@@ -110,7 +110,7 @@ fn has_no_data(batch: &Batch) -> bool {
 }
 
 /// Whether [`abort`] may have added this batch.
-pub fn fills_gap(batch: &Batch) -> bool {
+pub(crate) fn fills_gap(batch: &Batch) -> bool {
     abort_epoch(batch) == Some(NO_COORDINATOR)
 }
 

@@ -26,9 +26,9 @@ const NEXT_PRODUCER_ID_TAG: u32 = 1;
 const CLIENT_VERSION_TAG: u32 = 2;
 
 /// The value of a producer id field that is not set.
-pub const NO_PRODUCER_ID: i64 = -1;
+pub(crate) const NO_PRODUCER_ID: i64 = -1;
 /// The start time of an id that has not begun a transaction.
-pub const NO_TIME: i64 = -1;
+pub(crate) const NO_TIME: i64 = -1;
 
 /// A record of `__transaction_state`: the current state of a transactional id, or its tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -43,7 +43,7 @@ impl Context<'_> {
     }
 
     /// The same where a denial is no attempt: for what is left out of an answer, or may be done for another reason as well.
-    pub fn would_be_allowed(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+    pub(crate) fn would_be_allowed(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.authorizer().is_none_or(|authorizer| {
             let action = Action { operation, resource_type, name };
             authorizer.would_allow(&self.broker.topics, self.requester(), action)
@@ -57,13 +57,13 @@ impl Context<'_> {
     }
 
     /// The same of the cluster as a whole.
-    pub fn check_cluster(&self, operation: Operation) -> Result<(), Failure> {
+    pub(crate) fn check_cluster(&self, operation: Operation) -> Result<(), Failure> {
         self.check(operation, ResourceType::Cluster, CLUSTER)
     }
 
     /// The same of a topic that is named by its id. A denial reveals that the id exists, but not the name. UNKNOWN_TOPIC_ID
     /// would hide that too, but clients retry it instead of reporting the missing permission.
-    pub fn check_topic_id(&self, operation: Operation, id: Uuid) -> Result<(), Failure> {
+    pub(crate) fn check_topic_id(&self, operation: Operation, id: Uuid) -> Result<(), Failure> {
         if self.authorizer().is_none() {
             return Ok(());
         }
@@ -94,7 +94,7 @@ impl Context<'_> {
     }
 
     /// Whether the client may do that to a topic by its rights on it, or on the cluster.
-    pub fn is_allowed_here_or_everywhere(&self, operation: Operation, topic: &str) -> bool {
+    pub(crate) fn is_allowed_here_or_everywhere(&self, operation: Operation, topic: &str) -> bool {
         self.authorizer().is_none_or(|authorizer| {
             let action = Action { operation, resource_type: ResourceType::Topic, name: topic };
             authorizer.is_allowed_here_or_everywhere(&self.broker.topics, self.requester(), action)
@@ -102,7 +102,7 @@ impl Context<'_> {
     }
 
     /// Whether an idempotent producer may have an id: the right to write to any topic is enough.
-    pub fn may_write_idempotently(&self) -> bool {
+    pub(crate) fn may_write_idempotently(&self) -> bool {
         self.would_be_allowed(Operation::IdempotentWrite, ResourceType::Cluster, CLUSTER)
             || self.authorizer().is_none_or(|authorizer| {
                 let action =
@@ -119,7 +119,7 @@ impl Context<'_> {
     }
 
     /// The same for the cluster: nothing for who may not describe it.
-    pub fn cluster_operations(&self) -> i32 {
+    pub(crate) fn cluster_operations(&self) -> i32 {
         let may_know = self.is_allowed(Operation::Describe, ResourceType::Cluster, CLUSTER);
         if may_know { self.operations(ResourceType::Cluster, CLUSTER) } else { 0 }
     }

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock, OnceLock};
 use jackdaw_protocol::messages::StrBytes;
 use jackdaw_security::Principal;
 
-pub use crate::authentication::Authenticated;
+pub(crate) use crate::authentication::Authenticated;
 use crate::authentication::Login;
 use crate::broker::Broker;
 pub use crate::broker::Serving;
@@ -48,12 +48,12 @@ impl ConnectionInfo {
     }
 
     /// Whether this node asks itself: then there is no connection, and nobody has sent the request on.
-    pub fn is_this_node(&self) -> bool {
+    pub(crate) fn is_this_node(&self) -> bool {
         self.id == 0 && self.authenticated.get().is_none()
     }
 
     /// Whether its latest authentication used a delegation token.
-    pub fn is_by_token(&self) -> bool {
+    pub(crate) fn is_by_token(&self) -> bool {
         match &self.login {
             Some(login) => login.is_by_token(),
             None => self.authenticated.get().is_some_and(|known| known.by_token),
@@ -84,7 +84,7 @@ impl Context<'_> {
     /// The client's library, if it has sent ApiVersions 3 or later on this connection.
     ///
     /// This takes the lock of the connection registry, so it is not for Produce or Fetch.
-    pub fn client_software(&self) -> Option<Software> {
+    pub(crate) fn client_software(&self) -> Option<Software> {
         self.broker.connections.vitals(self.connection.id)?.software.get().cloned()
     }
 

@@ -3,7 +3,7 @@
 use jackdaw_protocol::messages::*;
 
 /// A response whose error codes can be listed.
-pub trait ErrorCodes {
+pub(crate) trait ErrorCodes {
     /// Calls `visit` with each error code, including those that are 0.
     fn each_error_code(&self, visit: impl FnMut(i16));
 }

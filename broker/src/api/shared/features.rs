@@ -12,7 +12,7 @@ impl Context<'_> {
     ///
     /// # Errors
     /// UNSUPPORTED_VERSION, with a message that says how to enable the feature.
-    pub fn check_feature(&self, feature: &Feature) -> Result<(), Failure> {
+    pub(crate) fn check_feature(&self, feature: &Feature) -> Result<(), Failure> {
         let name = feature.name;
         let config = self.broker.config();
         let message = if !feature.is_enabled(&self.broker.topics.image()) {

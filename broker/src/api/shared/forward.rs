@@ -31,7 +31,7 @@ use crate::tiering::disabling::Comparison;
 use crate::topics::Caller;
 
 /// A request that only the active controller decides.
-pub trait Forwarded: Handler + ControllerRequest {
+pub(crate) trait Forwarded: Handler + ControllerRequest {
     /// Whether it never changes the metadata, and so needs no permit.
     const IS_READ_ONLY: bool = false;
 
@@ -108,7 +108,6 @@ fn serve_here<H: Forwarded>(ctx: &Context<'_>, correlation_id: i32, body: Bytes,
         Reply::Now(response) if is_final(&response) => return to.answer::<H>(response, out),
         Reply::Now(response) => Box::pin(std::future::ready(response)),
         Reply::Later(future) => future,
-        Reply::Silent => return Served::Silent,
         Reply::Close(reason) => return Served::Close(reason),
     };
     let (broker, envelope) = (ctx.broker.clone(), envelope::<H>(ctx, &body));

@@ -20,26 +20,24 @@ use crate::topics::Caller;
 /// A handler changes state before it returns, and leaves only the waiting to `Later`: so requests of one connection take
 /// effect in order, and one that waits does not hold up the work of those behind it. An API that has to change state in
 /// its future is marked `exclusive` in the table.
-pub enum Reply<R> {
+pub(crate) enum Reply<R> {
     /// The answer.
     Now(R),
     /// The answer, once the future is done.
     Later(Pin<Box<dyn Future<Output = R> + Send>>),
-    /// No answer at all (Produce with acks=0).
-    Silent,
     /// Close the connection, for this reason.
     Close(String),
 }
 
 impl<R> Reply<R> {
     /// An answer that waits.
-    pub fn later(future: impl Future<Output = R> + Send + 'static) -> Reply<R> {
+    pub(crate) fn later(future: impl Future<Output = R> + Send + 'static) -> Reply<R> {
         Reply::Later(Box::pin(future))
     }
 }
 
 /// An API: its versions and what it does.
-pub trait Handler: Request<Response: Send + Throttled + ErrorCodes> + Send + 'static {
+pub(crate) trait Handler: Request<Response: Send + Throttled + ErrorCodes> + Send + 'static {
     /// Lowest version served.
     const MIN: i16 = <Self as jackdaw_protocol::messages::Message>::VERSIONS.min;
     /// Highest version served.
@@ -79,7 +77,7 @@ pub enum Served {
 }
 
 /// Guards and decodes a request body of a version in the served range.
-pub fn decode<R: Request>(version: i16, body: Bytes) -> Result<R, String> {
+pub(crate) fn decode<R: Request>(version: i16, body: Bytes) -> Result<R, String> {
     let mut body = guard::readable_request(R::KEY, version, body).map_err(|error| error.to_string())?;
     R::decode(&mut body, version).map_err(|error| error.to_string())
 }
@@ -110,7 +108,6 @@ fn respond<H: Handler>(request: H, ctx: &Context<'_>, correlation_id: i32, out: 
                 Err(reason) => Outgoing::broken(reason),
             }
         })),
-        Reply::Silent => Served::Silent,
         Reply::Close(reason) => Served::Close(reason),
     }
 }

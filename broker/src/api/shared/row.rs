@@ -60,7 +60,7 @@ pub enum Scope {
 
 impl Scope {
     /// Whether a listener that serves so takes requests of this scope.
-    pub fn is_served(self, serving: Serving) -> bool {
+    pub(crate) fn is_served(self, serving: Serving) -> bool {
         match self {
             Scope::Clients => serving == Serving::Clients,
             Scope::Controller => serving == Serving::Controller,
@@ -73,7 +73,7 @@ impl Scope {
 pub type Serve = fn(&Context<'_>, i32, Bytes, &mut Outgoing) -> Served;
 
 /// Whether the body of a controller's answer, of that version, says that another controller is to be asked.
-pub type GaveWay = fn(i16, &Bytes) -> bool;
+pub(crate) type GaveWay = fn(i16, &Bytes) -> bool;
 
 /// How requests of an API are worked on.
 pub(crate) enum Work {

@@ -19,7 +19,7 @@ use crate::cluster::channel::is_node_client_id;
 const HEADER_BYTES: usize = 10;
 
 /// An answer that can tell how long its client is to wait.
-pub trait Throttled {
+pub(crate) trait Throttled {
     /// Has the answer say so many milliseconds, if it does not say more; what is in effect then.
     fn throttle(&mut self, at_least_ms: i32) -> i32;
 }

@@ -27,7 +27,7 @@ use jackdaw_protocol::messages::*;
 use jackdaw_protocol::placement::partition_for;
 use uuid::Uuid;
 
-use crate::coordinator::{Groups, Outcome, Transactions, offsets_topic};
+use crate::coordinator::{Groups, Outcome, Transactions, coordinators_topic};
 use crate::errors;
 use crate::testing::{PRINCIPAL, TestBroker, topic};
 use crate::topics::Registry;
@@ -362,6 +362,10 @@ async fn groups_whose_partition_could_not_be_read_are_served_once_it_can_be() {
 #[test]
 fn the_offsets_topic_gets_its_replicas_even_if_the_brokers_are_not_there_yet() {
     let config = Config::default();
-    assert_eq!(offsets_topic(&config, false).replication_factor, 3);
-    assert_eq!(offsets_topic(&config, true).replication_factor, 1, "a broker that is a cluster of its own");
+    assert_eq!(coordinators_topic(&config, CONSUMER_OFFSETS, false).unwrap().replication_factor, 3);
+    assert_eq!(
+        coordinators_topic(&config, CONSUMER_OFFSETS, true).unwrap().replication_factor,
+        1,
+        "a broker that is a cluster of its own"
+    );
 }

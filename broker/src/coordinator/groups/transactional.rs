@@ -42,7 +42,7 @@ impl From<Unserved> for TransactionalError {
 
 /// The producer of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TransactionalProducer {
+pub(crate) struct TransactionalProducer {
     /// Its transactional id.
     pub transactional_id: Arc<str>,
     /// Its producer id.
@@ -62,7 +62,7 @@ impl TransactionalProducer {
 impl Groups {
     /// What the transaction's coordinator has to confirm before the transaction writes to the partition of the group, with the
     /// ticket for it; `None` if the transaction is open there. `fresh` is a ticket that no question had before.
-    pub fn to_confirm(
+    pub(crate) fn to_confirm(
         &self,
         group: &str,
         producer: &TransactionalProducer,

@@ -12,7 +12,7 @@ use crate::coordinator::outcome::Outcome;
 
 /// Why a partition was not added to a transaction, or failed its verification.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NotAdded {
+pub(crate) enum NotAdded {
     /// The coordinator's state machine rejected the request.
     Rejected(TxnError),
     /// The partition does not exist, or the client may not write to it.
@@ -61,7 +61,7 @@ impl Transactions {
 }
 
 /// The error for a partition that cannot be added to any transaction; `None` if it can be added.
-pub fn missing(image: &Image, topic: &str, index: i32, from_client: bool) -> Option<ResponseError> {
+pub(crate) fn missing(image: &Image, topic: &str, index: i32, from_client: bool) -> Option<ResponseError> {
     let partitions = image.topic(topic).map_or(0, |topic_image| topic_image.partitions.len());
     if usize::try_from(index).is_ok_and(|index| index < partitions) {
         // Clients may not add internal topics directly. They add `__consumer_offsets` with AddOffsetsToTxn.

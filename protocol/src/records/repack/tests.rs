@@ -1,7 +1,8 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use super::*;
-use crate::records::{BatchBuilder, records, verify_produced};
+use crate::records::batch::verify_produced;
+use crate::records::{BatchBuilder, records};
 
 fn original(codec: Codec) -> Batch {
     let mut builder = BatchBuilder::new(codec).producer(4, 3, 17).transactional(true).leader_epoch(6);

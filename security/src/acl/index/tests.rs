@@ -105,7 +105,7 @@ proptest! {
                     of_it.any(|acl| acl.decides(&alice, here(), *operation, ResourceType::Topic, name))
                 };
                 prop_assert_eq!(by(Permission::Allow) && !by(Permission::Deny), expected, "{:?} {}", operation, name);
-                let denial = index.denial(&alice, here(), *operation, ResourceType::Topic, name);
+                let denial = index.deciding(Permission::Deny, &alice, here(), *operation, ResourceType::Topic, name);
                 prop_assert_eq!(denial.map(|acl| acl.permission), by(Permission::Deny).then_some(Permission::Deny));
                 let grant = index.deciding(Permission::Allow, &alice, here(), *operation, ResourceType::Topic, name);
                 let decides = grant.map(|acl| acl.decides(&alice, here(), *operation, ResourceType::Topic, name));

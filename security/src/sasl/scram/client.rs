@@ -9,7 +9,7 @@ use crate::sasl::{Secret, is_same};
 const MOST_ITERATIONS: i32 = 1_000_000;
 
 /// A client's first message was sent.
-pub struct Greeted {
+pub(crate) struct Greeted {
     hash: Hash,
     password: Secret,
     bare: String,
@@ -17,12 +17,12 @@ pub struct Greeted {
 }
 
 /// The proof was sent; the server's is still to come.
-pub struct Proven {
+pub(crate) struct Proven {
     expected: Vec<u8>,
 }
 
 /// Begins a login, of a user or by a delegation token.
-pub fn greet(hash: Hash, name: &str, password: &Secret, is_token: bool, nonce: &str) -> (Greeted, Vec<u8>) {
+pub(crate) fn greet(hash: Hash, name: &str, password: &Secret, is_token: bool, nonce: &str) -> (Greeted, Vec<u8>) {
     let extension = if is_token { ",tokenauth=true" } else { "" };
     let bare = format!("n={},r={nonce}{extension}", escape(name));
     let first = format!("n,,{bare}").into_bytes();
@@ -31,7 +31,7 @@ pub fn greet(hash: Hash, name: &str, password: &Secret, is_token: bool, nonce: &
 
 impl Greeted {
     /// Answers the server's challenge.
-    pub fn prove(self, challenge: &[u8]) -> Result<(Proven, Vec<u8>), String> {
+    pub(crate) fn prove(self, challenge: &[u8]) -> Result<(Proven, Vec<u8>), String> {
         let text = std::str::from_utf8(challenge).map_err(|_| "the server's challenge is not UTF-8".to_owned())?;
         let mut attributes = text.split(',');
         let nonce = attributes.next().and_then(|part| attribute(part, 'r'));
@@ -60,7 +60,7 @@ impl Greeted {
 
 impl Proven {
     /// Checks that the server knows the credential too.
-    pub fn check(self, answer: &[u8]) -> Result<(), String> {
+    pub(crate) fn check(self, answer: &[u8]) -> Result<(), String> {
         let text = std::str::from_utf8(answer).unwrap_or_default();
         let first = text.split(',').next().unwrap_or_default();
         if let Some(error) = attribute(first, 'e') {

@@ -29,7 +29,7 @@ pub(crate) fn seal_as(magic: [u8; 4], format: u16, body: &[u8]) -> Bytes {
 }
 
 /// Verifies what [`seal`] wrote and returns the body. `key` names the object in errors.
-pub fn unseal(magic: [u8; 4], key: &str, sealed: Bytes) -> Result<Bytes> {
+pub(crate) fn unseal(magic: [u8; 4], key: &str, sealed: Bytes) -> Result<Bytes> {
     unseal_up_to(magic, FORMAT, key, sealed).map(|(_, body)| body)
 }
 

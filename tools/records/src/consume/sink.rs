@@ -17,7 +17,7 @@ pub const WRITE_BUFFER: usize = 256 << 10;
 
 /// Where a batch was fetched.
 #[derive(Clone, Copy)]
-pub struct Origin<'a> {
+pub(crate) struct Origin<'a> {
     pub(crate) topic: &'a str,
     pub(crate) partition: i32,
     pub(crate) broker: i32,

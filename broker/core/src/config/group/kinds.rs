@@ -80,12 +80,12 @@ pub enum MigrationPolicy {
 
 impl MigrationPolicy {
     /// Whether a classic group may become a consumer group.
-    pub fn allows_upgrade(self) -> bool {
+    pub(crate) fn allows_upgrade(self) -> bool {
         matches!(self, Self::Upgrade | Self::Bidirectional)
     }
 
     /// Whether a consumer group may become a classic group.
-    pub fn allows_downgrade(self) -> bool {
+    pub(crate) fn allows_downgrade(self) -> bool {
         matches!(self, Self::Downgrade | Self::Bidirectional)
     }
 }

@@ -7,22 +7,22 @@ use crate::config::definition::Update::{ClusterWide, ReadOnly};
 use crate::config::definition::{Check, Def};
 
 /// The topic setting that protects a topic and its records from deletion.
-pub const DELETION_PROTECTION: &str = "deletion.protection.enable";
+pub(crate) const DELETION_PROTECTION: &str = "deletion.protection.enable";
 
 /// The topic setting that trades the durability of acks=all for speed.
-pub const WRITE_CACHING: &str = "write.caching";
+pub(crate) const WRITE_CACHING: &str = "write.caching";
 
 /// The topic setting that names the groups whose progress keeps segments.
-pub const RETENTION_HOLD_GROUPS: &str = "retention.hold.groups";
+pub(crate) const RETENTION_HOLD_GROUPS: &str = "retention.hold.groups";
 
 /// The topic setting that bounds a hold in time.
-pub const RETENTION_HOLD_MAX_MS: &str = "retention.hold.max.ms";
+pub(crate) const RETENTION_HOLD_MAX_MS: &str = "retention.hold.max.ms";
 
 /// The topic setting that bounds a hold in size.
-pub const RETENTION_HOLD_MAX_BYTES: &str = "retention.hold.max.bytes";
+pub(crate) const RETENTION_HOLD_MAX_BYTES: &str = "retention.hold.max.bytes";
 
 /// The setting that trades the check of compressed records for speed.
-pub const CHECK_COMPRESSED_RECORDS: &str = "log.check.compressed.records";
+pub(crate) const CHECK_COMPRESSED_RECORDS: &str = "log.check.compressed.records";
 
 /// The address at which metrics are served.
 pub const METRICS_LISTENER: &str = "metrics.listener";

@@ -107,17 +107,17 @@ const GROUP_ALONE: &[&str] = &[
 ];
 
 /// The broker settings behind a topic setting.
-pub fn topic_synonyms(name: &str) -> &'static [Synonym] {
+pub(crate) fn topic_synonyms(name: &str) -> &'static [Synonym] {
     TOPIC.iter().find(|(topic, _)| *topic == name).map_or(&[], |(_, synonyms)| synonyms)
 }
 
 /// The broker settings of the same meaning as `name`, the strongest first; empty where it stands alone.
-pub fn broker_synonyms(name: &str) -> &'static [&'static str] {
+pub(crate) fn broker_synonyms(name: &str) -> &'static [&'static str] {
     BROKER.iter().find(|chain| chain.contains(&name) && name != FLUSH_SCHEDULER).copied().unwrap_or(&[])
 }
 
 /// The broker setting behind a group setting.
-pub fn group_synonym(name: &str) -> Option<String> {
+pub(crate) fn group_synonym(name: &str) -> Option<String> {
     if name == "streams.assignor.name" {
         return Some("group.streams.assignors".to_owned());
     }

@@ -42,7 +42,7 @@ pub fn may_have_more(partition: &PartitionImage, replica: i32) -> bool {
 
 /// The other replicas that may have committed records. After a crash, the replica on `broker` waits for them while they
 /// are down.
-pub fn awaited_by(partition: &PartitionImage, broker: i32) -> impl Iterator<Item = i32> {
+pub(crate) fn awaited_by(partition: &PartitionImage, broker: i32) -> impl Iterator<Item = i32> {
     let is_awaited = |replica: i32| is_counted_on(partition, replica) || may_have_more(partition, replica);
     partition.replicas.iter().copied().filter(move |replica| *replica != broker && is_awaited(*replica))
 }

@@ -55,7 +55,7 @@ impl Join {
 
 impl ClassicGroup {
     /// A member asks to be in the next generation.
-    pub fn join(&mut self, join: Join, step: &mut Step) {
+    pub(crate) fn join(&mut self, join: Join, step: &mut Step) {
         if !self.has_room_for(&join, step) {
             refuse(step, join.token, GroupError::GroupMaxSizeReached, NO_MEMBER_ID.into());
             if self.remove(&join.member_id, step) {

@@ -16,7 +16,7 @@ pub struct Leaving {
 
 impl ClassicGroup {
     /// A member says that it is there. `RebalanceInProgress` tells it to rejoin.
-    pub fn heartbeat(
+    pub(crate) fn heartbeat(
         &mut self,
         member_id: &str,
         instance_id: Option<&str>,
@@ -37,7 +37,7 @@ impl ClassicGroup {
     }
 
     /// Members go, each with its own verdict; the rest rebalances once.
-    pub fn leave(&mut self, leaving: &[Leaving], step: &mut Step) -> Vec<Result<(), GroupError>> {
+    pub(crate) fn leave(&mut self, leaving: &[Leaving], step: &mut Step) -> Vec<Result<(), GroupError>> {
         let before = self.members.len();
         let verdicts: Vec<_> = leaving.iter().map(|who| self.leave_one(who, step)).collect();
         if self.members.len() < before {
@@ -64,7 +64,7 @@ impl ClassicGroup {
     }
 
     /// A session timer fired.
-    pub fn session_timeout(&mut self, member_id: &str, step: &mut Step) {
+    pub(crate) fn session_timeout(&mut self, member_id: &str, step: &mut Step) {
         if self.remove_pending(member_id, step) {
             // It had no share yet, but the join phase may have waited for it.
             self.complete_if_all_joined(step);

@@ -65,7 +65,7 @@ impl ClassicGroup {
     }
 
     /// The join timer fired.
-    pub fn join_timeout(&mut self, step: &mut Step) {
+    pub(crate) fn join_timeout(&mut self, step: &mut Step) {
         let State::PreparingRebalance { initial } = &mut self.state else { return };
         if let Some(delay) = initial
             && delay.member_added

@@ -29,7 +29,7 @@ pub struct Sync {
 
 impl ClassicGroup {
     /// A member asks for its share; the leader brings everybody's.
-    pub fn sync(&mut self, sync: Sync, step: &mut Step) {
+    pub(crate) fn sync(&mut self, sync: Sync, step: &mut Step) {
         if let Err(error) = self.check_sync(&sync) {
             return step.effects.replies.push((sync.token, Answer::Sync(Err(error))));
         }
@@ -129,7 +129,7 @@ impl ClassicGroup {
     }
 
     /// The sync timer fired: members that joined this generation and never asked for their share are gone.
-    pub fn sync_timeout(&mut self, step: &mut Step) {
+    pub(crate) fn sync_timeout(&mut self, step: &mut Step) {
         let (State::CompletingRebalance { pending_sync } | State::Stable { pending_sync }) = &mut self.state else {
             return;
         };

@@ -13,10 +13,8 @@ use crate::group::{GroupError, MemberId, modern};
 
 /// The member epoch with which a member joins.
 pub const JOIN_EPOCH: i32 = 0;
-/// The member epoch with which a member leaves.
-pub const LEAVE_EPOCH: i32 = -1;
 /// The member epoch with which a static member leaves and keeps its assignment.
-pub const STATIC_LEAVE_EPOCH: i32 = -2;
+pub(crate) const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// The most that the topic names of a subscription may take. The size of a record usually limits them further.
 const MAX_SUBSCRIPTION_BYTES: usize = 4 << 20;
@@ -29,7 +27,7 @@ pub type TopicFilter = Box<dyn Fn(&str) -> bool + Send>;
 pub struct Heartbeat<'a> {
     /// The id that the client, or in version 0 the broker, has generated.
     pub member_id: &'a str,
-    /// The member's epoch, or [`JOIN_EPOCH`], [`LEAVE_EPOCH`] or [`STATIC_LEAVE_EPOCH`].
+    /// The member's epoch, or [`JOIN_EPOCH`], -1 to leave, or [`STATIC_LEAVE_EPOCH`].
     pub member_epoch: i32,
     /// `group.instance.id`
     pub instance_id: Option<&'a str>,

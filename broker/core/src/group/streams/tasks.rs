@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::group::GroupError;
 
 /// Bytes of a subtopology's id. The Java client uses numbers.
-pub const MAX_SUBTOPOLOGY_ID: usize = 255;
+pub(crate) const MAX_SUBTOPOLOGY_ID: usize = 255;
 
 /// Checks the id in a member's list of tasks. Comparing many tasks with a long id would be slow.
 pub fn check_subtopology_id(id: &str) -> Result<(), GroupError> {
