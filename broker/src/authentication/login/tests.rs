@@ -126,7 +126,8 @@ fn an_unknown_user_sees_what_one_with_a_wrong_password_sees() {
         assert_eq!(told[0], told[2], "{mechanism}");
     }
     // The salt of somebody who does not exist stays the same.
-    let again = Scene { access: scene.access.clone(), ..Scene::new(&[]) };
+    let mut again = Scene { access: scene.access.clone(), ..Scene::new(&[]) };
+    again.publish(Vec::new());
     assert_eq!(scene.challenge("eve"), again.challenge("eve"), "on another node, or after a restart");
     assert_ne!(scene.challenge("eve"), scene.challenge("eva"));
 }
