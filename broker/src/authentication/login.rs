@@ -115,16 +115,16 @@ enum State {
     /// The ticket is valid, and the security layer is being negotiated.
     Negotiating(kerberos::Exchange),
     /// The client has to prove what it claims.
-    Challenged(Challenged, Claim, ScramSession),
+    Challenged(Box<Challenged>, Claim, ScramSession),
     /// The client has received the reason for rejecting its bearer token, and must acknowledge it.
     Rejecting(Refusal),
     /// Another mechanism than before: the next token is refused.
     OtherMechanism(String),
 }
 
-/// Whom a login is for, and what is said to him.
+/// The result of one token of the client, with the token to respond with.
 enum Step {
-    Goes(State, Vec<u8>),
+    Continue(State, Vec<u8>),
     Done(Claim, Vec<u8>),
 }
 
@@ -290,7 +290,7 @@ impl Login {
             }
         };
         match step {
-            Ok(Step::Goes(state, token)) => {
+            Ok(Step::Continue(state, token)) => {
                 progress.state = state;
                 Ok(Answer { token, session_ms: 0 })
             }
@@ -355,7 +355,7 @@ impl Login {
 
 fn kerberos_step(result: Result<kerberos::Step, String>) -> Result<Step, Refusal> {
     match result {
-        Ok(kerberos::Step::Challenge(exchange, token)) => Ok(Step::Goes(State::Negotiating(exchange), token)),
+        Ok(kerberos::Step::Challenge(exchange, token)) => Ok(Step::Continue(State::Negotiating(exchange), token)),
         Ok(kerberos::Step::Authenticated(principal)) => {
             Ok(Step::Done(Claim { principal, by_token: false, until_ms: None }, Vec::new()))
         }
@@ -417,7 +417,7 @@ impl EnabledMechanism {
         let (session, access) = authentication.scram_sessions.begin(connection, mechanism, &hello.name, hello.is_token);
         let (credential, claim) = authentication.credential(&access, mechanism, hash, &hello);
         let (challenged, challenge) = hello.challenge(hash, credential, &fresh_nonce());
-        Ok(Step::Goes(State::Challenged(challenged, claim, session), challenge))
+        Ok(Step::Continue(State::Challenged(Box::new(challenged), claim, session), challenge))
     }
 
     pub(super) fn check_token(&self, rules: &TokenRules, text: &str, now_ms: i64) -> Result<jwt::Token, Invalid> {
@@ -452,7 +452,7 @@ impl EnabledMechanism {
                 let status = if invalid == Invalid::Scope { "insufficient_scope" } else { "invalid_token" };
                 let told = format!("{{\"status\":\"{status}\"}}");
                 let refusal = Refusal { told: Some(told.clone()), why: format!("invalid token: {invalid}") };
-                Ok(Step::Goes(State::Rejecting(refusal), told.into_bytes()))
+                Ok(Step::Continue(State::Rejecting(refusal), told.into_bytes()))
             }
         }
     }

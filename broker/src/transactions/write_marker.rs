@@ -59,7 +59,7 @@ impl Marker {
     }
 
     /// Converts the marker to an entry of a WriteTxnMarkers request for these partitions.
-    pub(crate) fn to_request(&self, topics: Vec<WritableTxnMarkerTopic>) -> WritableTxnMarker {
+    pub(crate) fn to_request(self, topics: Vec<WritableTxnMarkerTopic>) -> WritableTxnMarker {
         WritableTxnMarker::default()
             .with_producer_id(ProducerId(self.producer_id))
             .with_producer_epoch(self.producer_epoch)

@@ -44,7 +44,7 @@ fn of_brokers<'a>(image: &'a Image, name: &'a str) -> impl Iterator<Item = &'a s
 /// How long a deleted topic is kept.
 pub fn retention_ms(image: &Image, config: &Config) -> i64 {
     let longest = of_brokers(image, "log.discarded.retention.ms").filter_map(|it| it.trim().parse().ok()).max();
-    longest.unwrap_or_else(|| config.discard_limits.retention_ms)
+    longest.unwrap_or(config.discard_limits.retention_ms)
 }
 
 /// `delete.topic.undo.enable`, if any node sets it.

@@ -27,7 +27,7 @@ impl Coordinator {
 
     fn create(&mut self, id: Uuid) {
         let created = TopicCreated { name: "t".into(), id, assignments: vec![vec![1]], configs: BTreeMap::new() };
-        self.apply(&created.into());
+        self.apply(&created);
     }
 
     fn apply(&mut self, record: &MetadataRecord) {
