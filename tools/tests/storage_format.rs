@@ -31,7 +31,7 @@ fn formatting_leaves_the_file_that_scripts_test_for() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let mut serve = Command::new(binary());
     serve.args(["serve", "--listen", &taken.local_addr().unwrap().to_string(), "--config"]).arg(&config);
-    commands::run(&mut serve, "").expect(1);
+    commands::run(&mut serve, "").expect(98);
     format(&other_id, &config, &[]).expect(0);
     assert!(std::fs::read_to_string(&meta).unwrap().contains(&other_id));
 }
