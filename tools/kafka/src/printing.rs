@@ -46,7 +46,7 @@ pub fn print(text: &str) -> Result<(), CliError> {
     print_ending(text, "\n")
 }
 
-/// Like [`print`], with another end than a line break.
+/// Like [`print()`], with another end than a line break.
 pub(crate) fn print_ending(text: &str, end: &str) -> Result<(), CliError> {
     let (cells, mut out) = (text.split('\t').map(output::visible), io::stdout());
     match write!(out, "{}{end}", joined(cells, "\t")).and_then(|()| out.flush()) {
