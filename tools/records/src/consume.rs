@@ -1,6 +1,6 @@
 //! `jackdaw consume`: records to lines.
 //!
-//! Tasks fetch from the leaders ([`fetcher`], [`leader`]). The [`session`] prints ([`sink`], [`format`]), and in a consumer
+//! Tasks fetch from the leaders ([`fetcher`], [`leader`]). The [`session`] prints ([`sink`], [`mod@format`]), and in a consumer
 //! group it sends heartbeats, commits and rebalances ([`jackdaw_client::consumer`]). [`start`] determines the first offsets.
 //! A share group has its own loop ([`share`]). [`decode`] applies schemas.
 

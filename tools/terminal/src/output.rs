@@ -150,7 +150,7 @@ pub fn finish(result: Result<(), CliError>) -> ExitCode {
     }
 }
 
-/// Prints a message to standard error, escaped as by [`line`].
+/// Prints a message to standard error, escaped as by [`line()`].
 pub fn complain(message: &dyn std::fmt::Display) {
     // There is nowhere to report that standard error is closed.
     let _ = writeln!(io::stderr(), "jackdaw: {}", indented(&message.to_string()));
