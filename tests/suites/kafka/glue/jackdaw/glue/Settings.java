@@ -117,7 +117,8 @@ final class Settings {
       for (String setting : List.of("replication.factor", "min.isr", "num.partitions"))
         all.putIfAbsent("share.coordinator.state.topic." + setting, "1");
     }
-    // These plugins would fail startup. Without them, the tests that do not depend on them still run.
+    // These plugins would fail startup. Without them, the tests that do not depend on them still
+    // run.
     all.entrySet().removeIf(e -> e.getKey().matches(OMITTED_PLUGINS) && isTestClass(e.getValue()));
     // The tests are those of Kafka 4.3, which does not require these claims yet.
     if (given.keySet().stream().anyMatch(key -> key.endsWith(".jwks.endpoint.url"))) {
