@@ -28,7 +28,7 @@ use crate::metrics::requests::RequestMetrics;
 use crate::metrics::workers::WorkerLoad;
 use crate::mirror::status::MirrorStatuses;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::partition::cold_reads::ColdReads;
 use crate::partition::new_producers::NewProducers;
 use crate::partition::retained_sets::RetainedSets;
@@ -99,7 +99,7 @@ pub struct Broker {
     pub(crate) new_producers: NewProducers,
     pub(crate) retained_fetches: RetainedSets,
     pub(crate) config: Arc<ArcSwap<Config>>,
-    pub(crate) flushers: Vec<Arc<Flusher>>,
+    pub(crate) dir_handles: Vec<Arc<DirHandle>>,
     pub(crate) cluster_id: String,
     pub(crate) metadata_cache: MetadataCache,
     pub(crate) mirror_status: MirrorStatuses,
@@ -197,8 +197,8 @@ impl Broker {
     }
 
     /// The sync threads, one per log directory.
-    pub(crate) fn flushers(&self) -> &[Arc<Flusher>] {
-        &self.flushers
+    pub(crate) fn dir_handles(&self) -> &[Arc<DirHandle>] {
+        &self.dir_handles
     }
 
     /// `max.connections` and `max.connections.per.ip` for an address.

@@ -22,7 +22,7 @@ use jackdaw_broker_core::metadata::{backups, names};
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
 
-use crate::partition::{Flusher, RemovalLimits};
+use crate::partition::{DirHandle, RemovalLimits};
 use crate::spawn;
 use crate::topics::Topics;
 use copied_offsets::CopiedOffsets;
@@ -65,7 +65,7 @@ pub struct Cleaner {
     pub stats: CleanerStats,
     pub(crate) config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
-    pub(crate) flushers: Vec<Arc<Flusher>>,
+    pub(crate) dir_handles: Vec<Arc<DirHandle>>,
     /// Knows the other replicas of each log. Without it, no log has any.
     topics: Option<Arc<Topics>>,
     pub(crate) copied_offsets: CopiedOffsets,
@@ -146,8 +146,8 @@ fn key_of(log: &Log) -> TopicPartition {
 impl Cleaner {
     /// Rolls the active segments that have outlived `max.compaction.lag.ms`. May block on a disk.
     pub(crate) fn roll_overdue_segments(&self) {
-        for flusher in self.flushers.iter().filter(|flusher| flusher.is_available()) {
-            flusher.dir().roll_overdue_segments(self.clock.now_ms());
+        for handle in self.dir_handles.iter().filter(|handle| handle.is_available()) {
+            handle.dir().roll_overdue_segments(self.clock.now_ms());
         }
     }
 
@@ -168,12 +168,12 @@ impl Cleaner {
     }
 
     /// Compacts the logs of these directories.
-    pub(crate) fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>, flushers: Vec<Arc<Flusher>>) -> Cleaner {
+    pub(crate) fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>, dir_handles: Vec<Arc<DirHandle>>) -> Cleaner {
         Cleaner {
             stats: CleanerStats::default(),
             config,
             clock,
-            flushers,
+            dir_handles,
             topics: None,
             copied_offsets: CopiedOffsets::default(),
             work: Mutex::default(),
@@ -228,7 +228,7 @@ impl Cleaner {
     /// Takes the place of a worker, if there is one left.
     fn begin_worker(&self) -> bool {
         // All workers may be stuck in directories that hang, and none enters one.
-        let hung_dirs = self.flushers.iter().filter(|flusher| flusher.is_hung()).count();
+        let hung_dirs = self.dir_handles.iter().filter(|handle| handle.health.is_hung()).count();
         let limit = self.config.load().log_cleaner_threads.max(1) * (1 + hung_dirs);
         let mut work = self.work.lock();
         if self.stopping.load(Ordering::Acquire) || work.workers >= limit {
@@ -277,7 +277,7 @@ impl Cleaner {
         drop(work);
         let now_ms = self.clock.now_ms();
         let (mut dirtiest, mut found) = (0.0f64, Vec::new());
-        for dir in self.flushers.iter().filter(|flusher| flusher.is_available()).map(|flusher| flusher.dir()) {
+        for dir in self.dir_handles.iter().filter(|handle| handle.is_available()).map(|handle| handle.dir()) {
             for log in dir.logs_to_compact().into_iter().filter(|log| !self.is_to_be_left_alone(log, tried)) {
                 let Some(dirty) = self.candidate(&log, now_ms) else { continue };
                 dirtiest = dirtiest.max(dirty.ratio());
@@ -348,8 +348,8 @@ impl Cleaner {
         let Due { log, dir, dirty } = due;
         let (topic, partition) = (log.topic(), log.partition());
         let begun = self.clock.monotonic();
-        let flusher = self.flushers.iter().find(|it| Arc::ptr_eq(it.dir(), dir)).map(Arc::as_ref);
-        let (mut hooks, now_ms) = (Throttle::new(self, flusher), self.clock.now_ms());
+        let handle = self.dir_handles.iter().find(|it| Arc::ptr_eq(it.dir(), dir)).map(Arc::as_ref);
+        let (mut hooks, now_ms) = (Throttle::new(self, handle), self.clock.now_ms());
         let result = match (self.removal_limits(log), self.backup_limit(log)) {
             (None, None) => log.compact(dirty, None, memory, &mut hooks, now_ms),
             (replicas, backup) => {
@@ -442,13 +442,13 @@ fn forget_if_reset(log: &Log, dirty: &Dirty) {
 /// Keeps a round to `log.cleaner.io.max.bytes.per.second`, and lets it yield to the commits on its disk.
 struct Throttle<'a> {
     cleaner: &'a Cleaner,
-    flusher: Option<&'a Flusher>,
+    handle: Option<&'a DirHandle>,
     resumes_at: Duration,
 }
 
 impl<'a> Throttle<'a> {
-    fn new(cleaner: &'a Cleaner, flusher: Option<&'a Flusher>) -> Throttle<'a> {
-        Throttle { cleaner, flusher, resumes_at: cleaner.clock.monotonic() }
+    fn new(cleaner: &'a Cleaner, handle: Option<&'a DirHandle>) -> Throttle<'a> {
+        Throttle { cleaner, handle, resumes_at: cleaner.clock.monotonic() }
     }
 }
 
@@ -457,7 +457,7 @@ impl CompactionHooks for Throttle<'_> {
         if self.cleaner.stopping.load(Ordering::Acquire) {
             return Pace::Stop;
         }
-        let pause = self.flusher.map(|it| it.pause_for_commits("compaction", &mut self.resumes_at));
+        let pause = self.handle.map(|it| it.health.pause_for_commits("compaction", &mut self.resumes_at));
         pause.into_iter().for_each(std::thread::sleep);
         let rate = self.cleaner.config.load().log_cleaner_io_max_bytes_per_second;
         if self.cleaner.pace(bytes, rate) { Pace::Go } else { Pace::Wait }

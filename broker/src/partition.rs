@@ -6,9 +6,9 @@
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
 //! - `fetch_waiters`, `ack_waiters`, `acks`: waiting fetches and appends. `wakeups`: one wakeup for a whole request.
+//! - `directory`: the handle on a log directory, with its health and its disk space.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
-//! - `commit_delay`: how long the syncs of a log directory delay commits.
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
 //! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
@@ -20,14 +20,14 @@
 //! `tiering/replica.rs` and `diskless/leader.rs`.
 //!
 //! If this broker has the only replica, the high watermark follows the log end offset; otherwise it follows the ISR
-//! (`role`). acks=all always waits for the disk: an append notifies the [`Flusher`], which syncs every log requested
+//! (`role`). acks=all always waits for the disk: an append notifies the `flusher`, which syncs every log requested
 //! since its last sync, so all appends of a cycle share one sync.
 
 mod ack_waiters;
 mod acks;
 mod blocking;
 pub(crate) mod cold_reads;
-mod commit_delay;
+mod directory;
 mod disk_queue;
 pub(crate) mod down_conversion;
 pub(crate) mod fetch_set;
@@ -72,13 +72,13 @@ pub(crate) use acks::Acks;
 pub(crate) use acks::NotDurable;
 use blocking::Gate;
 pub(crate) use blocking::{Records, tend};
+pub use directory::DirHandle;
 use disk_queue::Appending;
 use fetch_waiters::FetchWaiters;
 pub(crate) use fetch_waiters::UNKNOWN_BYTES;
 pub use fetch_waiters::{FetchWaiter, Reader, Watch};
 use fetcher_link::FetcherLink;
 pub(crate) use fetcher_link::{Rechecks, sync_replicas};
-pub use flusher::Flusher;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use location::LogLocation;
@@ -169,7 +169,7 @@ impl Partition {
         index: i32,
         log: Arc<Log>,
         config: Arc<TopicConfig>,
-        flusher: Arc<Flusher>,
+        handle: Arc<DirHandle>,
         traffic: Arc<Traffic>,
     ) -> Arc<Partition> {
         // After a crash, the existing records may include an unsynced transaction marker, to which `write.caching` must not apply.
@@ -181,7 +181,7 @@ impl Partition {
             topic,
             topic_id,
             index,
-            location: ArcSwap::from_pointee(LogLocation::new(log, flusher)),
+            location: ArcSwap::from_pointee(LogLocation::new(log, handle)),
             role: ArcSwap::from_pointee(Role::alone()),
             changing_role: Mutex::new(()),
             raising_alone: Mutex::new(()),
@@ -271,24 +271,24 @@ impl Partition {
     }
 
     /// The sync threads of the directory that the log is in.
-    pub(crate) fn flusher(&self) -> Arc<Flusher> {
-        self.location.load().flusher.clone()
+    pub(crate) fn dir_handle(&self) -> Arc<DirHandle> {
+        self.location.load().handle.clone()
     }
 
     /// Identifies the directory that the log is in.
     pub(crate) fn directory_address(&self) -> usize {
-        Arc::as_ptr(&self.location.load().flusher).addr()
+        Arc::as_ptr(&self.location.load().handle).addr()
     }
 
     /// Switches the partition to a copy of its log in another directory. The copy must be complete, and the caller must block
     /// appends to the old log during this call.
-    pub(crate) fn move_to(self: &Arc<Self>, log: Arc<Log>, flusher: Arc<Flusher>) {
+    pub(crate) fn move_to(self: &Arc<Self>, log: Arc<Log>, handle: Arc<DirHandle>) {
         {
             // The role and the high watermark change without the append lock, so the copy may lack the latest values.
             let _role_stays = self.raising_alone.lock();
             log.raise_fence(self.leader_epoch());
             log.raise_high_watermark(self.log().high_watermark());
-            self.location.store(Arc::new(LogLocation::new(log, flusher)));
+            self.location.store(Arc::new(LogLocation::new(log, handle)));
         }
         self.advance_stable_offset(&self.location.load());
         self.wake_fetches();

@@ -271,9 +271,9 @@ impl Broker {
 
     fn open(config: Config, early: EarlyParts, threads: Threads) -> Result<(Arc<Broker>, Option<Store>), StartError> {
         let opened = log_dirs::open(&config, &early.clock, &early.supervisor)?;
-        let flushers = opened.flushers.clone();
+        let dir_handles = opened.dir_handles.clone();
         // Left as cleanly as they were found.
-        Broker::open_with(config, early, threads, opened).inspect_err(|_| log_dirs::close(&flushers))
+        Broker::open_with(config, early, threads, opened).inspect_err(|_| log_dirs::close(&dir_handles))
     }
 
     fn open_with(
@@ -282,8 +282,8 @@ impl Broker {
         threads: Threads,
         opened: Opened,
     ) -> Result<(Arc<Broker>, Option<Store>), StartError> {
-        let Opened { flushers, failed, has_kafkas, cluster_id } = opened;
-        let log_dirs: Vec<_> = flushers.iter().map(|flusher| flusher.dir().clone()).collect();
+        let Opened { dir_handles, failed, has_kafkas, cluster_id } = opened;
+        let log_dirs: Vec<_> = dir_handles.iter().map(|handle| handle.dir().clone()).collect();
         let find = if config.process_roles.controller || has_kafkas { QuorumDir::find } else { QuorumDir::of_observer };
         let quorum_dir = find(config.metadata_log_dir.as_deref(), &log_dirs, &failed)?;
         if join::is_alone(&config) {
@@ -297,7 +297,8 @@ impl Broker {
         let cluster = Arc::new(Cluster::new(&config, &cluster_id, quorum.clone()));
         let slots = config.max_incremental_fetch_session_cache_slots;
         let config = Arc::new(ArcSwap::from_pointee(config));
-        let topics = Topics::open(quorum, flushers.clone(), failed, config.clone(), clock.clone(), supervisor.clone())?;
+        let topics =
+            Topics::open(quorum, dir_handles.clone(), failed, config.clone(), clock.clone(), supervisor.clone())?;
         let groups = Arc::new(Groups::new(config.clone(), clock.clone()));
         let transactions = Arc::new(Transactions::new(config.clone(), clock.clone()));
         let bucket_reader = tiering.as_ref().map(|tiering| BucketReader::new(tiering.remote.clone()));
@@ -316,7 +317,7 @@ impl Broker {
             request_budget: RequestBudget::new(budget),
             ask_here: local_dispatch::answer,
             clients: Arc::new(Clients::new(&config.load(), clock.clone())),
-            cold_reads: ColdReads::new(&flushers, tiered_reads),
+            cold_reads: ColdReads::new(&dir_handles, tiered_reads),
             new_producers: NewProducers::default(),
             retained_fetches: RetainedSets::default(),
             schemas: Arc::default(),
@@ -330,7 +331,7 @@ impl Broker {
             metadata_cache: MetadataCache::default(),
             mirror_status: MirrorStatuses::default(),
             cleaner: Arc::new(
-                Cleaner::new(config.clone(), clock.clone(), flushers.clone()).with_topics(topics.clone()),
+                Cleaner::new(config.clone(), clock.clone(), dir_handles.clone()).with_topics(topics.clone()),
             ),
             cluster,
             cluster_id,
@@ -344,7 +345,7 @@ impl Broker {
             groups,
             transactions,
             config,
-            flushers,
+            dir_handles,
         });
         broker.follow_credentials();
         Ok((broker, earlier))
@@ -513,11 +514,11 @@ impl Running {
             }
             tasks.push(self.liveness.spawn(broker.supervise("heartbeats", Restart, lifecycle::run)));
             tasks.push(self.liveness.spawn(broker.supervise("commit-delays", Restart, health::run)));
-            for flusher in broker.flushers() {
-                let (dir, flusher) = (flusher.dir().clone(), flusher.clone());
+            for handle in broker.dir_handles() {
+                let (dir, handle) = (handle.dir().clone(), handle.clone());
                 let resume = move |broker| upgrade::suspensions::resume(broker, dir.clone());
                 tasks.push(spawn::task(broker.supervise("suspended-replicas", Restart, resume)));
-                let store = move |broker| write_times::store(broker, flusher.clone());
+                let store = move |broker| write_times::store(broker, handle.clone());
                 tasks.push(spawn::task(broker.supervise("write-times", Restart, store)));
             }
             if replaces_logs {
@@ -530,7 +531,7 @@ impl Running {
 
     /// Ends a startup that has failed. A directory that had crashed still counts as crashed, so the next startup checks its logs.
     pub(crate) async fn abandon(self) {
-        let dirs = || self.broker.flushers().iter().map(|it| it.dir());
+        let dirs = || self.broker.dir_handles().iter().map(|it| it.dir());
         // A directory that was added after a clean shutdown has no mark of it.
         if dirs().filter(|dir| !dir.is_fresh()).map(|dir| dir.previous_broker_epoch()).min().unwrap_or(-1) < 0 {
             dirs().filter(|dir| dir.previous_broker_epoch() < 0).for_each(|dir| dir.set_broker_epoch(-1));
@@ -564,7 +565,7 @@ impl Running {
         spawn::in_place(|| {
             broker.topics.stop_moves();
             broker.cleaner.stop();
-            log_dirs::close(broker.flushers());
+            log_dirs::close(broker.dir_handles());
             if broker.lifecycle.epoch() >= 0 {
                 broker.topics.store_log_ends();
             }

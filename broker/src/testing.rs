@@ -23,7 +23,7 @@ use uuid::Uuid;
 use crate::api::{ConnectionInfo, Context, Handler, Reply, Serving};
 use crate::broker::Broker;
 use crate::net::Outgoing;
-use crate::partition::{Flusher, Partition, Records, View, Workers};
+use crate::partition::{DirHandle, Partition, Records, View, Workers};
 use crate::spawn::Supervisor;
 use crate::start::StartOptions;
 use crate::start::{Running, StartError};
@@ -192,15 +192,15 @@ impl TestBroker {
     }
 }
 
-/// The flusher of a directory that a test appends to on its own threads.
-pub(crate) fn flusher(dir: Arc<LogDir>, clock: Arc<Clock>) -> Arc<Flusher> {
-    Flusher::start(dir, clock.clone(), Workers::unlimited(), Supervisor::new(clock)).unwrap()
+/// The handle of a directory that a test appends to on its own threads.
+pub(crate) fn dir_handle(dir: Arc<LogDir>, clock: Arc<Clock>) -> Arc<DirHandle> {
+    DirHandle::start(dir, clock.clone(), Workers::unlimited(), Supervisor::new(clock)).unwrap()
 }
 
 /// The topics of a node without a failed directory, and without a broker around them.
 pub(crate) fn open_topics(
     quorum: Arc<MetadataQuorum>,
-    dirs: Vec<Arc<Flusher>>,
+    dirs: Vec<Arc<DirHandle>>,
     config: Arc<ArcSwap<Config>>,
     clock: Arc<Clock>,
 ) -> Result<Arc<Topics>, MetadataError> {
@@ -251,8 +251,8 @@ pub(crate) fn on_full_disk(partition: &Partition) -> (tempfile::TempDir, Arc<Par
     let log = dir.create(&topic, id, 0, LogConfig::default()).unwrap();
     dir.create("late", Uuid::from_u128(8), 0, LogConfig::default()).unwrap_err();
     assert!(dir.is_full());
-    let flusher = flusher(dir, Arc::new(Clock::new()));
-    (temp, Partition::new(topic, id, 0, log, partition.topic_config(), flusher, Arc::default()))
+    let handle = dir_handle(dir, Arc::new(Clock::new()));
+    (temp, Partition::new(topic, id, 0, log, partition.topic_config(), handle, Arc::default()))
 }
 
 /// A topic's name for a request.

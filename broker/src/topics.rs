@@ -69,7 +69,7 @@ use jackdaw_broker_core::health::metadata::MetadataProgress;
 use jackdaw_broker_core::metadata::image::Image;
 use uuid::Uuid;
 
-use crate::partition::{Flusher, Partition, View};
+use crate::partition::{DirHandle, Partition, View};
 use crate::spawn::Supervisor;
 use crate::topics::log_dirs::FailedDir;
 use changes::Changes;
@@ -124,7 +124,7 @@ impl Topics {
     /// The system refuses a thread.
     pub(crate) fn open(
         quorum: Arc<MetadataQuorum>,
-        dirs: Vec<Arc<Flusher>>,
+        dirs: Vec<Arc<DirHandle>>,
         failed_dirs: Vec<FailedDir>,
         config: Arc<ArcSwap<Config>>,
         clock: Arc<Clock>,
@@ -262,7 +262,7 @@ impl Topics {
     }
 
     /// The log directories that could be opened.
-    pub fn dirs(&self) -> &[Arc<Flusher>] {
+    pub fn dirs(&self) -> &[Arc<DirHandle>] {
         &self.hosting.dirs
     }
 
@@ -270,12 +270,12 @@ impl Topics {
     pub(crate) fn partitions_in(&self, dir: usize) -> Vec<Arc<Partition>> {
         let registry = self.hosting.registry.load();
         let hosted = registry.topics().flat_map(|topic| topic.partitions());
-        hosted.filter(|partition| Arc::ptr_eq(&partition.flusher(), &self.hosting.dirs[dir])).cloned().collect()
+        hosted.filter(|partition| Arc::ptr_eq(&partition.dir_handle(), &self.hosting.dirs[dir])).cloned().collect()
     }
 
     /// Whether any log directory is online.
     pub(crate) fn takes_writes(&self) -> bool {
-        self.hosting.dirs.iter().any(|flusher| flusher.dir().is_online())
+        self.hosting.dirs.iter().any(|handle| handle.dir().is_online())
     }
 
     /// Whether `cordoned.log.dirs` names the `dir`-th log directory.
@@ -369,10 +369,10 @@ impl Topics {
     /// the publisher: `None` during a long publication.
     pub(crate) fn hung_log_changes(&self) -> Option<HashSet<(Arc<str>, usize)>> {
         let dirs = &self.hosting.dirs;
-        if !dirs.iter().any(|flusher| flusher.is_hung()) {
+        if !dirs.iter().any(|handle| handle.health.is_hung()) {
             return Some(HashSet::new());
         }
-        Some(self.hosting.queues.try_lock_for(CHECK_INTERVAL)?.busy_in(|dir| dirs[dir].is_hung()))
+        Some(self.hosting.queues.try_lock_for(CHECK_INTERVAL)?.busy_in(|dir| dirs[dir].health.is_hung()))
     }
 
     /// The metadata store, for changes that must not wait for this node's log directories.

@@ -48,10 +48,10 @@ impl Handler for DescribeLogDirsRequest {
         let topics = &ctx.broker.topics;
         let opened = 0..topics.dirs().len();
         let describe = |dir: usize| {
-            let flusher = &topics.dirs()[dir];
-            let timed_out = || result(flusher.dir().path()).with_error_code(ResponseError::RequestTimedOut.code());
-            let result = flusher.queue().try_wait(|| describe(dir, &wanted, &mut facts, ctx)).unwrap_or_else(timed_out);
-            result.with_field(fields::DELETED_TOPIC_BYTES, wants_deleted.then(|| flusher.dir().deleted_topic_bytes()))
+            let handle = &topics.dirs()[dir];
+            let timed_out = || result(handle.dir().path()).with_error_code(ResponseError::RequestTimedOut.code());
+            let result = handle.queue().try_wait(|| describe(dir, &wanted, &mut facts, ctx)).unwrap_or_else(timed_out);
+            result.with_field(fields::DELETED_TOPIC_BYTES, wants_deleted.then(|| handle.dir().deleted_topic_bytes()))
         };
         let mut results = match ResponseLimit::new(ctx).collect(opened.map(describe)) {
             Ok(results) => results,

@@ -100,7 +100,7 @@ fn describe(ctx: &Context<'_>, max_topics: usize) -> DescribeNodeResponse {
         .with_apis(broker.requests.read().iter().map(api).collect())
         .with_discard_incidents(discarded(ctx, |entry| entry.severity == Severity::Incident))
         .with_unconfirmed_discards(discarded(ctx, |entry| entry.reason == Reason::Displaced))
-        .with_strays(broker.flushers().iter().map(|flusher| strays(flusher.dir())).collect())
+        .with_strays(broker.dir_handles().iter().map(|handle| strays(handle.dir())).collect())
 }
 
 /// A response with only the fields for `doctor`.
@@ -110,7 +110,7 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let is_held = until_ms == HOLD_NOT_STARTED || broker.clock.now_ms() < until_ms;
     let acls = if broker.authorizer.is_none() { broker.topics.image().access.acls.len() } else { 0 };
     let rolled_back_ms = broker.topics.rolled_back_to_ms().map_or(0, |time| time.max(1));
-    let corrupt: usize = broker.flushers().iter().map(|flusher| flusher.dir().corrupt_partitions()).sum();
+    let corrupt: usize = broker.dir_handles().iter().map(|handle| handle.dir().corrupt_partitions()).sum();
     let has_conditions = broker.tiering.as_ref().and_then(|it| it.checkpoints.has_conditional_writes.get().copied());
     let (image, config) = (broker.topics.image(), broker.config());
     let failed_tasks = Vec::from_iter(broker.supervisor.reports().into_iter().filter(|task| task.failures > 0));
@@ -146,7 +146,7 @@ fn recovered_dirs(broker: &Broker) -> Vec<DegradedDirectory> {
 
 fn discarded(ctx: &Context<'_>, is_wanted: impl Fn(&Entry) -> bool) -> Vec<DiscardIncident> {
     let mut incidents = Vec::new();
-    for dir in ctx.broker.flushers().iter().map(|flusher| flusher.dir()) {
+    for dir in ctx.broker.dir_handles().iter().map(|handle| handle.dir()) {
         let all = dir.discarded();
         let mut entries: Vec<_> = all.iter().map(|kept| &kept.entry).filter(|it| is_wanted(it)).collect();
         entries.sort_by_key(|entry| entry.time_ms);

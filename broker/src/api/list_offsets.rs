@@ -114,7 +114,7 @@ impl Search {
 
 /// Whether no other leader can have later records. A healthy leader lacks the proof only briefly, so this waits for it.
 async fn is_current_leader(broker: &Broker, partition: &Partition, deadline: Instant) -> bool {
-    if partition.leads_others() && !partition.flusher().is_available() {
+    if partition.leads_others() && !partition.dir_handle().is_available() {
         return false;
     }
     let confirmation = async {

@@ -396,7 +396,7 @@ impl ProduceRun {
         // Sort by partition and then by index, so that each partition's batches are appended in request order.
         order.sort_unstable();
         let _wakeups = Wakeups::delay();
-        if broker.flushers().len() == 1 {
+        if broker.dir_handles().len() == 1 {
             order.chunk_by(same_partition).for_each(|group| self.append_together(broker, group, check, now_ms));
         } else {
             let with_directory = |group: &'_ [AppendKey]| self.items[group[0].1].partition.directory_address();

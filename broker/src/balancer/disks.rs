@@ -23,8 +23,8 @@ pub(super) struct Mover {
 impl Mover {
     /// Measures the disks, and relieves the first that needs it, unless logs are moving. Blocks.
     pub(super) fn step(self, broker: &Broker, settings: &Settings) -> Mover {
-        broker.flushers().iter().filter(|it| it.is_available()).for_each(|it| it.measure_space());
-        let (now, mut dirs) = (broker.clock.monotonic(), 0..broker.flushers().len());
+        broker.dir_handles().iter().filter(|it| it.is_available()).for_each(|it| it.measure_space());
+        let (now, mut dirs) = (broker.clock.monotonic(), 0..broker.dir_handles().len());
         let is_moving = dirs.clone().any(|dir| !broker.topics.futures_in(dir).is_empty());
         let may_start = settings.may_move() && now >= self.paused_until && dirs.len() > 1;
         if is_moving || (may_start && dirs.any(|dir| start_moves(broker, dir, settings.disk_threshold))) {
@@ -36,7 +36,7 @@ impl Mover {
 
 /// Returns whether it has tried to move a log.
 fn start_moves(broker: &Broker, from: usize, threshold: f64) -> bool {
-    let Some(source) = broker.flushers()[from].space().filter(|it| it.excess(threshold).is_some()) else {
+    let Some(source) = broker.dir_handles()[from].space().filter(|it| it.excess(threshold).is_some()) else {
         return false;
     };
     let (image, mut logs, mut targets) = (broker.topics.image(), broker.topics.partitions_in(from), describe(broker));
@@ -60,11 +60,11 @@ fn start_moves(broker: &Broker, from: usize, threshold: f64) -> bool {
 
 /// The available log directories, as they were last measured.
 pub(super) fn describe(broker: &Broker) -> Vec<Disk> {
-    let dirs = broker.flushers().iter().enumerate();
-    let disks = dirs.filter_map(|(dir, flusher)| {
+    let dirs = broker.dir_handles().iter().enumerate();
+    let disks = dirs.filter_map(|(dir, handle)| {
         Some(Disk {
-            space: flusher.space()?,
-            path: absolute(flusher.dir().path()).display().to_string(),
+            space: handle.space()?,
+            path: absolute(handle.dir().path()).display().to_string(),
             cordoned: broker.topics.is_cordoned(dir),
             arriving_logs: broker.topics.futures_in(dir).len(),
         })

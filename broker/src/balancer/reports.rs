@@ -43,14 +43,14 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         broker.pause(CHECK_INTERVAL).await;
         let (image, now) = (broker.topics.image(), broker.clock.monotonic());
         let (settings, controller) = (settings(&broker, &image), broker.channel.controller_id());
-        let is_needed = image.is_active(broker.node_id()) && image.brokers.len().max(broker.flushers().len()) > 1;
+        let is_needed = image.is_active(broker.node_id()) && image.brokers.len().max(broker.dir_handles().len()) > 1;
         drop(image);
         if !is_needed || last.is_some_and(|(at, to)| now < at + settings.report_interval && to == controller) {
             continue;
         }
         last = Some((now, controller));
         let own = broker.clone();
-        mover = disk_round::run(broker.flushers(), move || mover.step(&own, &settings)).await.unwrap_or_default();
+        mover = disk_round::run(broker.dir_handles(), move || mover.step(&own, &settings)).await.unwrap_or_default();
         // The controller's file may set another mode than this broker's, so only a setting for all brokers ends the reports.
         if settings.mode == Mode::Off && broker.topics.image().cluster_configs.contains_key("balancer.mode") {
             reported = None;
@@ -102,7 +102,7 @@ fn changes(broker: &Broker, before: &Samples) -> (Samples, Vec<PartitionReport>)
 
 fn sample(partition: &Partition) -> Sample {
     let log = partition.log();
-    let is_intact = log.quarantine().is_none() && partition.flusher().is_available();
+    let is_intact = log.quarantine().is_none() && partition.dir_handle().is_available();
     let traffic = [partition.produced_bytes(), partition.consumed_bytes()];
     Sample { leader_epoch: partition.leader_epoch(), size: is_intact.then(|| log.size_bytes()), traffic }
 }

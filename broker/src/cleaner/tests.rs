@@ -61,7 +61,7 @@ fn compacted_from(dirty_ratio: &str) -> LogConfig {
 }
 
 /// A log of ten batches that nobody has compacted yet, and a cleaner for its directory.
-fn dirty_log(dir: &Path, options: LogDirOptions) -> (Arc<Log>, Arc<Flusher>, Cleaner) {
+fn dirty_log(dir: &Path, options: LogDirOptions) -> (Arc<Log>, Arc<DirHandle>, Cleaner) {
     let policy = compacted_from("0.5");
     let dir = Arc::new(LogDir::open(dir, options, &|_| policy.clone(), &|_| {}).unwrap());
     let log = dir.create("t", Uuid::from_u128(7), 0, policy.clone()).unwrap();
@@ -70,9 +70,9 @@ fn dirty_log(dir: &Path, options: LogDirOptions) -> (Arc<Log>, Arc<Flusher>, Cle
     }
     assert_eq!(log.set_high_watermark(10), 10);
     let clock = Arc::new(Clock::new());
-    let flusher = testing::flusher(dir, clock.clone());
-    let cleaner = Cleaner::new(Arc::default(), clock, vec![flusher.clone()]);
-    (log, flusher, cleaner)
+    let handle = testing::dir_handle(dir, clock.clone());
+    let cleaner = Cleaner::new(Arc::default(), clock, vec![handle.clone()]);
+    (log, handle, cleaner)
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_log_for_which_there_was_no_descriptor_is_compacted_when_there_is_one() {
         let is_refused = asked == Operation::Create && short.load(Ordering::SeqCst);
         if is_refused { Err(Errno::MFILE.into()) } else { Ok(()) }
     }));
-    let (_, flusher, cleaner) = dirty_log(temp.path(), options);
+    let (_, handle, cleaner) = dirty_log(temp.path(), options);
     let (mut memory, nothing) = (CleanerMemory::new(1 << 20, 0.9, 4096), HashSet::new());
     for is_short in [true, false] {
         are_short.store(is_short, Ordering::SeqCst);
@@ -93,19 +93,19 @@ fn a_log_for_which_there_was_no_descriptor_is_compacted_when_there_is_one() {
         assert_eq!(cleaner.clean(&due, &mut memory), !is_short);
     }
     assert!(cleaner.find_due(&nothing).is_empty());
-    flusher.stop();
+    handle.stop();
 }
 
 #[test]
 fn a_log_is_due_when_more_of_it_is_dirty_than_its_topic_allows() {
     let temp = tempfile::tempdir().unwrap();
-    let (log, flusher, cleaner) = dirty_log(temp.path(), LogDirOptions::new(1));
+    let (log, handle, cleaner) = dirty_log(temp.path(), LogDirOptions::new(1));
     // All of it is dirty, and that is not more than all.
     for (allowed, is_due) in [("0.99", true), ("1", false)] {
         log.update_config(compacted_from(allowed));
         assert_eq!(cleaner.find_due(&HashSet::new()).len(), usize::from(is_due), "{allowed}");
     }
-    flusher.stop();
+    handle.stop();
 }
 
 /// Whether somebody has looked for dirty logs when the cleaner has run for so long.

@@ -29,7 +29,7 @@ use jackdaw_protocol::messages::BrokerHeartbeatResponse;
 use tokio::sync::watch;
 
 use crate::broker::Broker;
-use crate::partition::{Flusher, Partition};
+use crate::partition::{DirHandle, Partition};
 
 pub(crate) use monitor::check_directories;
 
@@ -52,21 +52,21 @@ pub(super) fn note_response(broker: &Broker, response: &BrokerHeartbeatResponse)
 
 /// The replicas on degraded directories that can leave their ISRs.
 pub(super) fn leaving_replicas(broker: &Broker) -> Vec<Arc<Partition>> {
-    if !broker.flushers().iter().any(|flusher| flusher.is_degraded()) {
+    if !broker.dir_handles().iter().any(|handle| handle.health.is_degraded()) {
         return Vec::new();
     }
-    replicas_that_can_leave(broker, Flusher::is_degraded)
+    replicas_that_can_leave(broker, |it| it.health.is_degraded())
 }
 
 /// The replicas in the selected directories whose ISRs do not need them.
-fn replicas_that_can_leave(broker: &Broker, is_selected: impl Fn(&Flusher) -> bool) -> Vec<Arc<Partition>> {
+fn replicas_that_can_leave(broker: &Broker, is_selected: impl Fn(&DirHandle) -> bool) -> Vec<Arc<Partition>> {
     let (registry, node) = (broker.topics.registry(), broker.node_id());
     let defaults = least(&registry.image, election_defaults(&broker.config()));
     let mut replicas = Vec::new();
     for topic in registry.topics() {
         let can_leave = |replica: &&Arc<Partition>| {
             let partition = topic.image.partitions.get(replica.index() as usize);
-            is_selected(&replica.flusher())
+            is_selected(&replica.dir_handle())
                 && partition.is_some_and(|it| step_down::may_leave(&registry.image, &topic.image, it, node, defaults))
         };
         replicas.extend(topic.partitions().filter(can_leave).cloned());

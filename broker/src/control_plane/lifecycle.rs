@@ -31,7 +31,7 @@ use crate::authentication::node_credentials;
 use crate::broker::Broker;
 use crate::cluster::state::Refused;
 use crate::errors::reason;
-use crate::partition::{Flusher, Partition};
+use crate::partition::{DirHandle, Partition};
 
 /// What one attempt to reach a controller may take.
 const ATTEMPT: Duration = Duration::from_secs(5);
@@ -111,7 +111,7 @@ pub(super) async fn register(broker: &Arc<Broker>, add_report: AddReport<'_>) ->
 
 fn registered(broker: &Broker, epoch: i64) {
     broker.lifecycle.epoch.store(epoch, Ordering::Release);
-    broker.blocking(|| broker.flushers().iter().for_each(|flusher| flusher.dir().set_broker_epoch(epoch)));
+    broker.blocking(|| broker.dir_handles().iter().for_each(|handle| handle.dir().set_broker_epoch(epoch)));
     tracing::debug!(epoch, "registered with the active controller");
 }
 
@@ -137,7 +137,7 @@ fn registration(broker: &Broker) -> BrokerRegistrationRequest {
     // The one that other brokers come to stands first: this tells on which one this broker comes to them.
     let mut listeners: Vec<_> = config.listeners.iter().collect();
     listeners.sort_by_key(|own| *own.name != *config.inter_broker_listener_name);
-    let online = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| dir.is_online());
+    let online = broker.dir_handles().iter().map(|handle| handle.dir()).filter(|dir| dir.is_online());
     BrokerRegistrationRequest::default()
         .with_broker_id(BrokerId(config.node_id))
         .with_cluster_id(text(broker.cluster_id()))
@@ -158,7 +158,7 @@ fn text(text: &str) -> StrBytes {
 pub(crate) fn store_incarnation(broker: &Broker) {
     let catalog = broker.topics.quorum().catalog();
     let registered = catalog.image().brokers.get(&broker.node_id()).map(|it| it.registration.incarnation);
-    for dir in broker.flushers().iter().map(|flusher| flusher.dir()) {
+    for dir in broker.dir_handles().iter().map(|handle| handle.dir()) {
         if let Err(error) = dir.set_incarnation(broker.topics.view().incarnation(), registered) {
             tracing::warn!(dir = %dir.path().display(), %error, "cannot store the incarnation id");
         }
@@ -168,7 +168,7 @@ pub(crate) fn store_incarnation(broker: &Broker) {
 /// The epoch of the last clean shutdown, if all directories agree on it. If one of them is an old copy, its epoch, by which the
 /// controller finds the replicas suspect.
 fn previous_epoch(broker: &Broker) -> i64 {
-    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_fresh());
+    let dirs = || broker.dir_handles().iter().map(|handle| handle.dir()).filter(|dir| !dir.is_fresh());
     let epochs = || dirs().map(|dir| dir.previous_broker_epoch());
     let image = broker.topics.image();
     let known = image.brokers.get(&broker.node_id()).map(|known| &known.registration);
@@ -318,7 +318,7 @@ impl Trouble {
 /// What the broker has to say now.
 fn heartbeat(broker: &Broker, want_shut_down: bool, offline: &[PartitionId]) -> BrokerHeartbeatRequest {
     let applied = i64::try_from(broker.topics.image().version).unwrap_or(i64::MAX);
-    let failed = broker.flushers().iter().map(|flusher| flusher.dir()).filter(|dir| !dir.is_online());
+    let failed = broker.dir_handles().iter().map(|handle| handle.dir()).filter(|dir| !dir.is_online());
     let wants_fence = broker.topics.is_stalled() || broker.lifecycle.wants_fence.load(Ordering::Relaxed);
     let mut request = BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(broker.node_id()))
@@ -390,8 +390,8 @@ fn controller_version(response: &BrokerHeartbeatResponse) -> Option<u64> {
 /// Partitions that this broker has a replica of and cannot serve: their log directory has failed or hangs, or their logs could
 /// not be created, or are corrupt and take no records. Returns those for the next heartbeat, and the number of all.
 fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
-    let is_sound = |flusher: &Arc<Flusher>| flusher.is_available() && !flusher.dir().has_quarantined_logs();
-    let all_sound = broker.flushers().iter().all(is_sound);
+    let is_sound = |handle: &Arc<DirHandle>| handle.is_available() && !handle.dir().has_quarantined_logs();
+    let all_sound = broker.dir_handles().iter().all(is_sound);
     let registry = broker.topics.registry();
     if all_sound
         && !broker.topics.may_miss_logs()
@@ -404,7 +404,7 @@ fn offline_partitions(broker: &Broker) -> (Vec<PartitionId>, usize) {
     // Otherwise the next heartbeat names them.
     let hung = broker.topics.hung_log_changes().unwrap_or_default();
     let is_served =
-        |partition: &Arc<Partition>| partition.flusher().is_available() && partition.log().quarantine().is_none();
+        |partition: &Arc<Partition>| partition.dir_handle().is_available() && partition.log().quarantine().is_none();
     let has_heir = |partition: &PartitionImage| {
         let mut holders = partition.isr.iter().chain(partition.elr());
         holders.any(|holder| *holder != node && registry.image.is_active(*holder))
@@ -437,7 +437,7 @@ fn hung_among(broker: &Broker, offline: &[PartitionId]) -> Vec<PartitionId> {
     let registry = broker.topics.registry();
     let is_intact = |&(id, index): &PartitionId| {
         registry.topic_by_id(id).is_some_and(|topic| match topic.partition(index) {
-            Ok(open) => open.flusher().dir().is_online() && open.log().quarantine().is_none(),
+            Ok(open) => open.dir_handle().dir().is_online() && open.log().quarantine().is_none(),
             Err(_) => topic.is_creating(index as usize),
         })
     };

@@ -105,7 +105,7 @@ impl Reporter {
 /// The state of this broker's log; none while it is unknown, because the log is being created or synced, or a write holds its lock.
 fn state_of(topic: &Topic, index: i32, missing: &MissingLogs) -> Option<ReplicaState> {
     let partition = match topic.partition(index) {
-        Ok(partition) if partition.flusher().dir().is_online() => partition,
+        Ok(partition) if partition.dir_handle().dir().is_online() => partition,
         Ok(_) | Err(FindError::Offline) => return Some(ReplicaState::Offline),
         Err(_) => return None,
     };

@@ -12,7 +12,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::write_times::{self, DirTimes};
 
 use crate::broker::Broker;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::spawn;
 
 fn interval(broker: &Broker) -> Duration {
@@ -21,7 +21,7 @@ fn interval(broker: &Broker) -> Duration {
 
 /// The times for this broker's heartbeat; none if no directory has a time.
 pub(super) fn report(broker: &Broker) -> Option<DirTimes> {
-    let dirs = broker.flushers().iter().map(|it| it.dir()).filter(|dir| dir.write_time() > 0);
+    let dirs = broker.dir_handles().iter().map(|it| it.dir()).filter(|dir| dir.write_time() > 0);
     let times: DirTimes = dirs.map(|dir| (dir.directory_id().to_string(), dir.write_time())).collect();
     (!times.is_empty()).then_some(times)
 }
@@ -33,15 +33,15 @@ pub(super) fn may_be_rolled_back(image: &Image, node: i32, previous_epoch: i64) 
 
 /// Stores the write times of one directory, until its task is dropped. Must start after a rollback is reported, because it
 /// overwrites the evidence.
-pub(crate) async fn store(broker: Arc<Broker>, flusher: Arc<Flusher>) {
+pub(crate) async fn store(broker: Arc<Broker>, handle: Arc<DirHandle>) {
     loop {
-        let missed = broker.topics.missed_write_time(flusher.dir());
+        let missed = broker.topics.missed_write_time(handle.dir());
         // The snapshot of a single node has the controller's record too.
         let is_single = || broker.topics.quorum().is_alone() && broker.topics.image().brokers.len() < 2;
-        let is_due = flusher.dir().is_write_time_due() && !is_single();
-        if (is_due || missed.is_some()) && flusher.is_available() {
+        let is_due = handle.dir().is_write_time_due() && !is_single();
+        if (is_due || missed.is_some()) && handle.is_available() {
             let (dir, time_ms) =
-                (flusher.dir().clone(), broker.clock.now_ms().max(missed.unwrap_or(0).saturating_add(1)));
+                (handle.dir().clone(), broker.clock.now_ms().max(missed.unwrap_or(0).saturating_add(1)));
             // A full or failed directory reports itself, and a panic is reported by the panic hook.
             if let Ok(Ok(())) = spawn::blocking(move || dir.store_write_time(time_ms)).await {
                 broker.lifecycle.hurry();

@@ -416,7 +416,7 @@ impl<M: Machine> Cell<M> {
     /// Locks the shard. While a slow append holds the lock, a bounded number of requests wait outside the request workers. The
     /// others get COORDINATOR_LOAD_IN_PROGRESS, after which clients retry on the same broker.
     pub(crate) fn lock_for_request(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
-        let wait = || self.partition.flusher().queue().try_wait(|| self.inner.lock());
+        let wait = || self.partition.dir_handle().queue().try_wait(|| self.inner.lock());
         self.inner.lock_unless_stalled().or_else(wait).ok_or(Unserved::Loading)
     }
 

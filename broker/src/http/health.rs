@@ -50,7 +50,7 @@ pub(super) fn readiness(phase: Phase, broker: Option<&Broker>) -> Result<String,
     if broker.topics.view().client_access() == ClientAccess::Closed {
         return Err(format!("broker {node} was replaced as a leader, and has not applied that metadata"));
     }
-    if !broker.flushers().iter().any(|flusher| flusher.is_available()) {
+    if !broker.dir_handles().iter().any(|handle| handle.is_available()) {
         return Err("all log directories are offline".to_owned());
     }
     let controller = controller.as_deref().unwrap_or(no_controller);

@@ -50,7 +50,7 @@ use rates::Rates;
 
 /// What was read in the background for one scrape.
 pub(crate) struct Readings {
-    /// One for each of [`Broker::flushers`].
+    /// One for each of [`Broker::dir_handles`].
     dirs: Vec<DirState>,
     lag: Option<Arc<Lag>>,
     rates: Rates,
@@ -62,7 +62,7 @@ pub(crate) struct Readings {
 /// A metric cannot be encoded.
 #[cfg(test)]
 pub(crate) fn text(broker: &Broker) -> Result<String, std::fmt::Error> {
-    let dirs = broker.flushers().iter().map(|flusher| DirState::read(flusher)).collect();
+    let dirs = broker.dir_handles().iter().map(|handle| DirState::read(handle)).collect();
     render(
         broker,
         &Readings { dirs, lag: None, rates: Rates::default() },

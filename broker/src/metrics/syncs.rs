@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use super::scrape::{Labels, Scrape};
 use crate::cluster::state::Delays;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::topics::Topics;
 
 pub(crate) fn collect(topics: &Topics, scrape: &mut Scrape) {
     let help = "Time to make appended records durable, through the directory's journal or in the logs' own files";
     let mut series = scrape.histograms("jackdaw_log_sync_duration_seconds", help);
-    for flusher in topics.dirs() {
-        let dir = Labels::new(&[("dir", &flusher.dir().path().display())]);
-        series.add_latencies(&dir.with("kind", &"journal"), &flusher.journal_syncs.read());
-        series.add_latencies(&dir.with("kind", &"log"), &flusher.log_syncs.read());
+    for handle in topics.dirs() {
+        let dir = Labels::new(&[("dir", &handle.dir().path().display())]);
+        series.add_latencies(&dir.with("kind", &"journal"), &handle.flusher.journal_syncs.read());
+        series.add_latencies(&dir.with("kind", &"log"), &handle.flusher.log_syncs.read());
     }
     let mut series =
         scrape.histograms("jackdaw_quorum_sync_duration_seconds", "Time to sync this controller's metadata log");
@@ -23,8 +23,8 @@ pub(crate) fn collect(topics: &Topics, scrape: &mut Scrape) {
 }
 
 pub(crate) fn collect_degraded(topics: &Topics, delays: &Delays, scrape: &mut Scrape) {
-    let row = |flusher: &Arc<Flusher>| {
-        let path = flusher.dir().path().display().to_string();
+    let row = |handle: &Arc<DirHandle>| {
+        let path = handle.dir().path().display().to_string();
         (Labels::new(&[("dir", &path)]), delays.own_directory(&path))
     };
     let rows: Vec<_> = topics.dirs().iter().map(row).collect();

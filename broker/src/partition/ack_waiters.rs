@@ -277,14 +277,14 @@ impl Partition {
                 self.ask_for_sync();
                 return Ok(());
             }
-            match off_worker(|| location.flusher.timed(|| location.log.flush())) {
+            match off_worker(|| location.handle.flusher.timed(|| location.log.flush())) {
                 Ok(flushed) => self.synced(Ok(flushed)),
                 // The log was moved to another directory, where the move schedules a sync of its last records.
                 Err(StorageError::Moved { .. }) => {}
                 Err(error) => return Err(error),
             }
         } else if ms < i64::MAX {
-            location.flusher.ask_within(self, location, Duration::from_millis(u64::try_from(ms).unwrap_or(0)));
+            location.handle.flusher.ask_within(self, location, Duration::from_millis(u64::try_from(ms).unwrap_or(0)));
         }
         Ok(())
     }
@@ -296,13 +296,13 @@ impl Partition {
         let location = self.location.load_full();
         // The sync flushes the log's own files only if recovery could not recreate the log from the journal. Without that flush,
         // such a log would seem to have lost data after a power failure.
-        location.flusher.ask_within(self, &location, within);
+        location.handle.flusher.ask_within(self, &location, within);
         location.log.flush_in_background();
     }
 
     pub(crate) fn ask_for_sync(self: &Arc<Self>) {
         let location = self.location.load();
-        location.flusher.ask(self, &location);
+        location.handle.flusher.ask(self, &location);
     }
 
     /// Ends the waits that a sync satisfies, or all on an error.

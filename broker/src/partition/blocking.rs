@@ -43,7 +43,7 @@ impl Partition {
         results: &mut Results,
     ) -> Option<i32> {
         let location = self.location.load();
-        let queue = location.flusher.queue();
+        let queue = location.handle.queue();
         if queue.is_slow() || self.will_flush(&location, records) || location.is_stalled() {
             return None;
         }
@@ -60,7 +60,7 @@ impl Partition {
         results: &mut Results,
     ) -> i32 {
         let location = self.location.load_full();
-        self.append_at(&location, location.flusher.queue().begin_blocking(), records, gate, now_ms, results)
+        self.append_at(&location, location.handle.queue().begin_blocking(), records, gate, now_ms, results)
     }
 
     /// Appends batches in order, advances the high watermark if this is the only replica, and wakes waiting fetches. Pushes one
@@ -87,8 +87,8 @@ impl Partition {
         gate: Gate<'_>,
         results: &mut Results,
     ) -> i32 {
-        let flusher = self.flusher();
-        let clock = flusher.queue().clock();
+        let handle = self.dir_handle();
+        let clock = handle.queue().clock();
         if let Some(epoch) = self.try_append(records, gate, clock.now_ms(), results) {
             return epoch;
         }
@@ -101,7 +101,7 @@ impl Partition {
         // Queue one append for each log at a time, so that a hung file occupies only one of the directory's threads. Appends that
         // sync for `flush.messages` skip this lock, so that they can share a sync.
         let _first = if self.will_flush(&location, records) { None } else { Some(location.queued.lock().await) };
-        location.flusher.queue().append(append).await
+        location.handle.queue().append(append).await
     }
 
     /// Whether `flush.messages` makes this append wait for a sync.
@@ -126,16 +126,16 @@ impl Partition {
 
     /// Runs `job` off the workers, in the queue of the log's directory. Must run on its own task.
     pub(crate) async fn on_disk_thread<T>(&self, job: impl FnOnce() -> T) -> T {
-        self.flusher().queue().run(job).await
+        self.dir_handle().queue().run(job).await
     }
 }
 
 /// Prepares the next segment and finishes rolled ones in the background, so that appends need not wait for that work. This is
 /// needed a few times for each segment.
 pub(crate) fn tend(location: &LogLocation) {
-    let (log, flusher) = (location.log.clone(), location.flusher.clone());
+    let (log, handle) = (location.log.clone(), location.handle.clone());
     match tokio::runtime::Handle::try_current() {
-        Ok(runtime) => drop(runtime.spawn(spawn::boxed(async move { flusher.queue().run(|| tend_now(&log)).await }))),
+        Ok(runtime) => drop(runtime.spawn(spawn::boxed(async move { handle.queue().run(|| tend_now(&log)).await }))),
         Err(_) => tend_now(&log),
     }
 }

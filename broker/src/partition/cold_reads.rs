@@ -7,7 +7,7 @@ use jackdaw_broker_core::limits;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{AbortHandle, JoinHandle};
 
-use super::{FetchWaiter, Flusher, Reader};
+use super::{DirHandle, FetchWaiter, Reader};
 use crate::spawn;
 use crate::tiering::reads::TieredReads;
 
@@ -19,12 +19,12 @@ const RESERVED_FOR_FOLLOWERS: usize = 2;
 pub(crate) struct Permits {
     shared: Arc<Semaphore>,
     reserved: Arc<Semaphore>,
-    /// The directory's flusher. It is notified of consumers' disk reads, because they can explain slow commits.
-    dir: Option<Arc<Flusher>>,
+    /// The directory. It is notified of consumers' disk reads, because they can explain slow commits.
+    dir: Option<Arc<DirHandle>>,
 }
 
 impl Permits {
-    pub(super) fn new(dir: Option<Arc<Flusher>>) -> Permits {
+    pub(super) fn new(dir: Option<Arc<DirHandle>>) -> Permits {
         let shared = Arc::new(Semaphore::new(limits::COLD_READERS - RESERVED_FOR_FOLLOWERS));
         Permits { shared, reserved: Arc::new(Semaphore::new(RESERVED_FOR_FOLLOWERS)), dir }
     }
@@ -59,7 +59,7 @@ impl Permits {
         let dir = self.dir.clone().filter(|_| reader == Reader::Consumer);
         spawn::blocking(move || {
             work();
-            dir.inspect(|dir| dir.note_consumer_read());
+            dir.inspect(|dir| dir.health.note_consumer_read());
             drop(permit);
         })
     }
@@ -74,12 +74,12 @@ pub(crate) struct ColdReads {
 }
 
 impl ColdReads {
-    pub(crate) fn new(dirs: &[Arc<Flusher>], tiered: Arc<TieredReads>) -> ColdReads {
+    pub(crate) fn new(dirs: &[Arc<DirHandle>], tiered: Arc<TieredReads>) -> ColdReads {
         let dirs = dirs.iter().map(|dir| Permits::new(Some(dir.clone()))).collect();
         ColdReads { dirs, other: Permits::new(None), tiered }
     }
 
-    pub(crate) fn permits(&self, dir: Option<&Arc<Flusher>>) -> Permits {
+    pub(crate) fn permits(&self, dir: Option<&Arc<DirHandle>>) -> Permits {
         let is_own = |it: &&Permits| it.dir.as_ref().zip(dir).is_some_and(|(known, dir)| Arc::ptr_eq(known, dir));
         self.dirs.iter().find(is_own).unwrap_or(&self.other).clone()
     }

@@ -52,7 +52,7 @@ impl Partition {
     /// Appends fetched `data` on the calling worker, or returns it if that may have to wait for the disk.
     pub(crate) fn try_append_fetched<D, T>(&self, data: D, append: impl FnOnce(D) -> T) -> Result<T, D> {
         let location = self.location.load();
-        let queue = location.flusher.queue();
+        let queue = location.handle.queue();
         if queue.is_slow() || location.is_stalled() {
             return Err(data);
         }
@@ -63,8 +63,8 @@ impl Partition {
     /// Appends fetched data on a thread that may block. The time that it takes shows whether the directory is slow, unless the thread
     /// has a low priority.
     pub(crate) fn append_fetched<T>(&self, append: impl FnOnce() -> T) -> T {
-        let flusher = self.flusher();
-        let _appending = (!crate::spawn::is_background()).then(|| flusher.queue().begin_blocking());
+        let handle = self.dir_handle();
+        let _appending = (!crate::spawn::is_background()).then(|| handle.queue().begin_blocking());
         append()
     }
 

@@ -12,19 +12,14 @@ use std::task::Wake;
 use std::thread::{JoinHandle, Thread};
 use std::time::Duration;
 
-use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
-use jackdaw_broker_core::health::SILENCE;
-use jackdaw_broker_core::health::directory::{Sample, TOLERANCE};
 use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
-use super::commit_delay::CommitSyncs;
-use super::disk_queue::DiskQueue;
+use super::directory::health::DirHealth;
 use super::flush_scheduler::{FlushScheduler, SyncJob};
 use super::location::LogLocation;
-use super::workers::Workers;
 use super::{NotDurable, Partition, Wakeups, wakeups};
 use crate::spawn::{OnFailure, Supervisor};
 
@@ -57,16 +52,11 @@ struct SyncQueue {
     stopping: bool,
 }
 
-/// The sync threads of one log directory, and the queue of its other blocking work.
-pub struct Flusher {
+/// The sync threads of one log directory.
+pub(crate) struct Flusher {
     dir: Arc<LogDir>,
     clock: Arc<Clock>,
-    queue: DiskQueue,
-    is_hung: AtomicBool,
-    commit_syncs: Mutex<CommitSyncs>,
-    consumer_read_at: Mutex<Option<Duration>>,
-    is_degraded: AtomicBool,
-    space: Mutex<Option<Space>>,
+    health: Arc<DirHealth>,
     asked: Mutex<SyncQueue>,
     signal: Arc<Signal>,
     supervisor: Arc<Supervisor>,
@@ -88,41 +78,19 @@ impl Wake for Signal {
 }
 
 impl Flusher {
-    /// The disk space at its last measurement, if the directory is available.
-    pub(crate) fn space(&self) -> Option<Space> {
-        let space = *self.space.lock();
-        space.filter(|_| self.is_available())
-    }
-
-    /// Measures the disk space, which may block. Discarded records that are kept only until their space is needed count as free space.
-    pub(crate) fn measure_space(&self) {
-        let discarded = self.dir.discarded_bytes(|kept| kept.yields_space());
-        let space = |(capacity, usable): (u64, u64)| Space {
-            capacity,
-            used: capacity.saturating_sub(usable).saturating_sub(discarded),
-        };
-        let space = self.dir.total_and_usable_bytes().ok().map(space);
-        *self.space.lock() = space;
-    }
-
     /// Starts the first sync thread. More are started when a job finds no idle thread.
-    pub(crate) fn start(
+    pub(super) fn start(
         dir: Arc<LogDir>,
         clock: Arc<Clock>,
-        workers: Arc<Workers>,
+        health: Arc<DirHealth>,
         supervisor: Arc<Supervisor>,
     ) -> std::io::Result<Arc<Flusher>> {
         let flusher = Arc::new_cyclic(|flusher| Flusher {
             signal: Arc::new(Signal(flusher.clone())),
             dir,
-            queue: DiskQueue::new(clock.clone(), workers),
             clock,
             supervisor,
-            is_hung: AtomicBool::new(false),
-            commit_syncs: Mutex::default(),
-            consumer_read_at: Mutex::default(),
-            is_degraded: AtomicBool::new(false),
-            space: Mutex::default(),
+            health,
             asked: Mutex::default(),
             journal_syncs: Histogram::default(),
             log_syncs: Histogram::default(),
@@ -137,74 +105,6 @@ impl Flusher {
         // Shut down after a panic: the flush may have lost unsynced records, and the next flush would acknowledge them.
         let run = self.supervisor.supervise_thread("flusher", OnFailure::ShutDown, move || flusher.run());
         std::thread::Builder::new().name("flusher".into()).spawn(run)
-    }
-
-    /// The directory that these threads sync.
-    pub fn dir(&self) -> &Arc<LogDir> {
-        &self.dir
-    }
-
-    /// Whether the directory hung at the last check.
-    pub(crate) fn is_hung(&self) -> bool {
-        self.is_hung.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set_hung(&self, is_hung: bool) {
-        self.is_hung.store(is_hung, Ordering::Relaxed);
-    }
-
-    /// Whether the directory is online and not hung.
-    pub(crate) fn is_available(&self) -> bool {
-        self.dir.is_online() && !self.is_hung()
-    }
-
-    /// A health sample of the directory for the time since the last call. `is_outrun` returns whether producers write faster than
-    /// the followers replicate, and is called only if commits were delayed. Takes no lock that is held during IO.
-    pub(crate) fn sample(&self, scheduling: Duration, is_outrun: impl FnOnce() -> bool) -> Sample {
-        let now = self.clock.monotonic();
-        let disk = self.commit_syncs.lock().sample(now, self.queue.blocked_appends());
-        // Slow commits during a consumer's disk reads count as overload. Unlike background work, those reads cannot pause for
-        // commits, because the kernel's readahead fills the disk's queue.
-        let has_backfill = self.consumer_read_at.lock().is_some_and(|at| now < at + SILENCE);
-        Sample {
-            disk,
-            is_overloaded: disk.is_some_and(|delay| delay > TOLERANCE) && (has_backfill || is_outrun()),
-            scheduling,
-            have_operations_ended: self.dir.poll_operations(),
-            have_bulk_operations_ended: self.dir.poll_bulk_operations(),
-        }
-    }
-
-    /// How long background work must pause because commits were slow after `since`, the end of its last pause. `work` names the
-    /// work, such as "a move". Sets `since` to the end of the new pause.
-    pub(crate) fn pause_for_commits(&self, work: &'static str, since: &mut Duration) -> Duration {
-        let now = self.clock.monotonic();
-        let pause = self.commit_syncs.lock().pause_for(work, *since, now);
-        *since = now + pause;
-        pause
-    }
-
-    /// Records that a consumer's read from the disk has ended.
-    pub(crate) fn note_consumer_read(&self) {
-        *self.consumer_read_at.lock() = Some(self.clock.monotonic());
-    }
-
-    /// The name of the latest background work, if it has run at or after `since`.
-    pub(crate) fn background_work_since(&self, since: Duration) -> Option<&'static str> {
-        self.commit_syncs.lock().background_work_since(since)
-    }
-
-    /// Whether the directory is degraded: it has delayed commits while other replicas did not, so its replicas stay out of the ISRs.
-    pub(crate) fn is_degraded(&self) -> bool {
-        self.is_degraded.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set_degraded(&self, is_degraded: bool) {
-        self.is_degraded.store(is_degraded, Ordering::Relaxed);
-    }
-
-    pub(crate) fn queue(&self) -> &DiskQueue {
-        &self.queue
     }
 
     /// Requests a sync of the partition's log, which is in this directory. The partition's waits are completed after the sync.
@@ -297,7 +197,7 @@ impl Flusher {
     }
 
     /// Completes the syncs that were requested so far, then stops and joins the threads.
-    pub fn stop(&self) {
+    pub(super) fn stop(&self) {
         let threads = {
             let mut asked = self.asked.lock();
             asked.stopping = true;
@@ -349,15 +249,15 @@ impl Flusher {
         sync: impl FnOnce() -> T,
         has_synced: impl FnOnce() -> bool,
     ) -> (T, Duration) {
-        let delays_commits = wanted.iter().any(|(partition, _)| partition.delays_commits(self.is_degraded()));
+        let delays_commits = wanted.iter().any(|(partition, _)| partition.delays_commits(self.health.is_degraded()));
         let began = self.clock.monotonic();
         if delays_commits {
-            self.commit_syncs.lock().begin(began);
+            self.health.commit_syncs.lock().begin(began);
         }
         let result = sync();
         let ended = self.clock.monotonic();
         if delays_commits {
-            self.commit_syncs.lock().end(ended, has_synced().then_some(ended - began));
+            self.health.commit_syncs.lock().end(ended, has_synced().then_some(ended - began));
         }
         (result, ended - began)
     }
@@ -407,13 +307,13 @@ fn wake_one(mut asked: MutexGuard<'_, SyncQueue>) {
 pub(super) fn sync_together(partitions: impl IntoIterator<Item = SyncTarget>) {
     let mut by_dir: Vec<Vec<SyncTarget>> = Vec::new();
     for wanted in partitions {
-        match by_dir.iter_mut().find(|logs| Arc::ptr_eq(&logs[0].1.flusher, &wanted.1.flusher)) {
+        match by_dir.iter_mut().find(|logs| Arc::ptr_eq(&logs[0].1.handle, &wanted.1.handle)) {
             Some(logs) => logs.push(wanted),
             None => by_dir.push(vec![wanted]),
         }
     }
     for logs in by_dir {
-        logs[0].1.flusher.clone().ask_all(logs);
+        logs[0].1.handle.flusher.clone().ask_all(logs);
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::role::Leading;
-use super::{Flusher, Partition, View};
+use super::{DirHandle, Partition, View};
 
 impl Partition {
     /// Includes this partition in the next check. Must follow each change of its log or of its leader state.
@@ -38,12 +38,12 @@ impl View {
     }
 
     /// Whether producers write to some partition in `directory` faster than any of its in-sync followers replicates it.
-    pub(crate) fn is_outrun(&self, directory: &Arc<Flusher>) -> bool {
+    pub(crate) fn is_outrun(&self, directory: &Arc<DirHandle>) -> bool {
         let (watched, now) = (self.lag_watched.lock().clone(), self.now());
         watched.iter().filter_map(|partition| partition.upgrade()).any(|partition| {
             let end = partition.log().log_end_offset();
             partition.with_leader(|leader| leader.is_outrun(end, now)) == Some(true)
-                && Arc::ptr_eq(&partition.flusher(), directory)
+                && Arc::ptr_eq(&partition.dir_handle(), directory)
         })
     }
 

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use arc_swap::Guard;
 use jackdaw_storage::Log;
 
-use super::Flusher;
+use super::DirHandle;
 use super::flusher::SyncState;
 use super::stall::Stall;
 
 pub(crate) struct LogLocation {
     pub(crate) log: Arc<Log>,
-    pub(super) flusher: Arc<Flusher>,
+    pub(super) handle: Arc<DirHandle>,
     pub(super) sync: SyncState,
     /// Held by the queued append that runs next; the others await it in the order of their arrival.
     pub(super) queued: tokio::sync::Mutex<()>,
@@ -20,10 +20,10 @@ pub(crate) struct LogLocation {
 }
 
 impl LogLocation {
-    pub(super) fn new(log: Arc<Log>, flusher: Arc<Flusher>) -> LogLocation {
+    pub(super) fn new(log: Arc<Log>, handle: Arc<DirHandle>) -> LogLocation {
         LogLocation {
             log,
-            flusher,
+            handle,
             sync: SyncState::default(),
             queued: tokio::sync::Mutex::default(),
             stall: Stall::default(),
@@ -51,8 +51,8 @@ impl LogRef {
     }
 
     /// The sync threads of this log's directory. After a move, they differ from the partition's current ones.
-    pub(crate) fn flusher(&self) -> &Arc<Flusher> {
-        &self.0.flusher
+    pub(crate) fn dir_handle(&self) -> &Arc<DirHandle> {
+        &self.0.handle
     }
 }
 

@@ -27,11 +27,11 @@ impl Partition {
     /// If it returns `false`, the caller must call [`Partition::retry_role`] until that succeeds.
     #[must_use]
     pub(crate) fn try_update_role(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage) -> bool {
-        let is_slow = self.log().flusher().queue().is_slow();
+        let is_slow = self.log().dir_handle().queue().is_slow();
         let patience = if is_slow { SLOW_DIRECTORY_PATIENCE } else { limits::SLOW_APPEND };
         let is_done = self.update_role_within(view, image, patience);
         if !is_done {
-            self.log().flusher().queue().mark_slow();
+            self.log().dir_handle().queue().mark_slow();
         }
         is_done
     }

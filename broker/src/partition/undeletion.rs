@@ -49,7 +49,7 @@ impl Partition {
         if batches.is_empty() {
             return Some(());
         }
-        if self.flusher().is_hung() {
+        if self.dir_handle().health.is_hung() {
             return None;
         }
         let (topic, partition, mut results) = (&*self.topic, self.index, Vec::new());

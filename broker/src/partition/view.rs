@@ -267,7 +267,7 @@ impl View {
         // is reported again.
         full.retain(|(id, index), (partition, epoch)| {
             let is_blocked =
-                partition.flusher().dir().is_full() || (partition.is_leader() && partition.tier().blocks_uploads());
+                partition.dir_handle().dir().is_full() || (partition.is_leader() && partition.tier().blocks_uploads());
             is_blocked && partition.leader_epoch() == *epoch && counts(*id, *index)
         });
         full.keys().copied().collect()

@@ -7,14 +7,14 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 
 use super::round::{Followed, Key};
-use crate::partition::{Flusher, Partition, Rechecks};
+use crate::partition::{DirHandle, Partition, Rechecks};
 
-/// Identifies a log directory, by the address of its flusher.
+/// Identifies a log directory, by the address of its handle.
 pub(super) type DirId = usize;
 
 /// The directory that the partition's log is in now.
 pub(super) fn dir_of(partition: &Partition) -> DirId {
-    Arc::as_ptr(partition.log().flusher()).addr()
+    Arc::as_ptr(partition.log().dir_handle()).addr()
 }
 
 /// Why a partition needs another fetcher.
@@ -94,8 +94,8 @@ impl Assigned {
         }
     }
 
-    /// The flusher of the fetcher's log directory, selected from `all`.
-    pub(super) fn flusher<'a>(&self, all: &'a [Arc<Flusher>]) -> Option<&'a Arc<Flusher>> {
+    /// The handle of the fetcher's log directory, selected from `all`.
+    pub(super) fn dir_handle<'a>(&self, all: &'a [Arc<DirHandle>]) -> Option<&'a Arc<DirHandle>> {
         all.iter().find(|it| self.home.as_ref().is_some_and(|(dir, _)| *dir == Arc::as_ptr(it).addr()))
     }
 

@@ -44,7 +44,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
                 let age = before.get(&position).map_or(0, |age| age + 1);
                 ages.insert(position, age);
                 // Back off exponentially, so that a throttled follower, or one with a full disk, causes ever fewer reads.
-                if age.is_power_of_two() && partition.flusher().is_available() {
+                if age.is_power_of_two() && partition.dir_handle().is_available() {
                     let (broker, partition) = (broker.clone(), partition.clone());
                     // A disk that hangs must not stop the checks of partitions on other disks.
                     let _ =

@@ -206,9 +206,9 @@ impl Fetcher {
     /// Pauses a catch-up whose last response has delayed the commits on its disk.
     fn yield_to_commits(&mut self, now: Duration) {
         if let Some(CatchUp { pace, bytes, resumed_at }) = self.catch_up.as_mut().filter(|it| it.bytes.0 > 0)
-            && let Some(flusher) = self.assigned.flusher(self.broker.flushers())
+            && let Some(handle) = self.assigned.dir_handle(self.broker.dir_handles())
         {
-            let delay = flusher.pause_for_commits("a catch-up", resumed_at);
+            let delay = handle.health.pause_for_commits("a catch-up", resumed_at);
             self.pause.until = self.pause.until.max(now + pace.after_response(std::mem::take(bytes), delay));
         }
     }
@@ -240,7 +240,7 @@ impl Fetcher {
         let largest = self.broker.topics.view().largest_batch();
         let conditions = Conditions {
             sizes: (largest, self.broker.config().effective_replica_fetch_max_bytes(largest)),
-            online_dirs: self.broker.flushers().iter().filter(|flusher| flusher.is_available()).count(),
+            online_dirs: self.broker.dir_handles().iter().filter(|handle| handle.is_available()).count(),
         };
         if std::mem::replace(&mut self.conditions, conditions) != conditions {
             self.replicas.mark_all_stale();
@@ -432,7 +432,7 @@ impl Fetcher {
         {
             request = request.with_min_bytes(1).with_field(fields::POINTER_FORMAT, diskless::FORMAT);
         }
-        if self.assigned.flusher(self.broker.flushers()).is_some_and(|it| it.is_degraded()) {
+        if self.assigned.dir_handle(self.broker.dir_handles()).is_some_and(|it| it.health.is_degraded()) {
             request = request.with_field(fields::IS_DEGRADED, ());
         }
         let Some((_, peer)) = &self.peer else { return FetchOutcome::Interrupted };

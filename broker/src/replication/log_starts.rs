@@ -77,13 +77,13 @@ fn sync(partitions: &[Arc<Partition>]) {
     let starts: Vec<i64> = partitions.iter().map(|partition| partition.log().log_start_offset()).collect();
     let mut checkpointed = HashSet::default();
     for (partition, start) in partitions.iter().zip(starts) {
-        let (log, flusher) = (partition.log(), partition.flusher());
-        let is_due = || log.durable_log_start() < start && !flusher.dir().is_closing();
+        let (log, handle) = (partition.log(), partition.dir_handle());
+        let is_due = || log.durable_log_start() < start && !handle.dir().is_closing();
         if is_due()
             && checkpointed.insert(dir_of(partition))
-            && let Err(error) = flusher.dir().checkpoint()
+            && let Err(error) = handle.dir().checkpoint()
         {
-            tracing::debug!(dir = %flusher.dir().path().display(), %error, "cannot checkpoint the log start offsets");
+            tracing::debug!(dir = %handle.dir().path().display(), %error, "cannot checkpoint the log start offsets");
         }
         // If a full disk had no space for the checkpoint, sync this log alone. The log directory itself logs a full or failed
         // disk.

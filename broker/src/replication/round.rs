@@ -137,7 +137,7 @@ pub(super) enum Position {
 /// `max_bytes` maps the largest batch that the topic accepts to the fetch size.
 pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Position {
     let (partition, log) = (&followed.partition, followed.partition.log());
-    if !log.flusher().is_available() || log.quarantine().is_some() {
+    if !log.dir_handle().is_available() || log.quarantine().is_some() {
         return Position::Unavailable;
     }
     // No unsynced records can arrive after this check, because only this fetcher appends records that are not already in tiered storage.
@@ -449,8 +449,8 @@ fn is_news(followed: &Followed, failure: &impl ToString) -> bool {
 
 /// Whether the partition's log directory is online and not closing. An offline directory has already logged its failure.
 fn has_disk(partition: &Partition) -> bool {
-    let flusher = partition.flusher();
-    flusher.dir().is_online() && !flusher.dir().is_closing()
+    let handle = partition.dir_handle();
+    handle.dir().is_online() && !handle.dir().is_closing()
 }
 
 /// Adopts the high watermark and the log start offset that came with records, which may not be synced yet.

@@ -84,7 +84,7 @@ impl Scene {
         for name in ["slow", "fast"] {
             topics.create(&[CreateTopic::with_defaults(name)], false).remove(0).unwrap();
         }
-        let [slow, fast] = ["slow", "fast"].map(|name| topics.find(name, 0).unwrap().flusher());
+        let [slow, fast] = ["slow", "fast"].map(|name| topics.find(name, 0).unwrap().dir_handle());
         assert!(!Arc::ptr_eq(&slow, &fast));
         Scene { running, runtime, disk, threads, _root: root }
     }

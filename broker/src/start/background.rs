@@ -48,8 +48,8 @@ pub(super) fn start(broker: &Arc<Broker>) -> Vec<JoinHandle<()>> {
     }
     tasks.extend(replication::tasks(broker));
     tasks.extend(of_object_store(broker));
-    for flusher in broker.flushers() {
-        let (dir, due) = (flusher.dir().clone(), Arc::default());
+    for handle in broker.dir_handles() {
+        let (dir, due) = (handle.dir().clone(), Arc::default());
         tasks.push(broker.supervise("writeback", Restart, move |_| checkpointer::run(dir.clone(), Arc::clone(&due))));
     }
     tasks.into_iter().map(tokio::spawn).chain(recover(broker)).collect()
@@ -65,9 +65,9 @@ async fn stand_for(broker: Arc<Broker>, task: QuorumTask) {
 /// Finishes the recovery of the logs, and loads the coordinators' state. A shutdown waits for these threads.
 fn recover(broker: &Broker) -> Vec<JoinHandle<()>> {
     let (supervisor, mut threads) = (&broker.supervisor, Vec::new());
-    for flusher in broker.flushers() {
-        let flusher = flusher.clone();
-        let finish = move || log_dirs::finish_recovery(&flusher);
+    for handle in broker.dir_handles() {
+        let handle = handle.clone();
+        let finish = move || log_dirs::finish_recovery(&handle);
         threads.push(spawn::blocking(supervisor.supervise_thread("log-recovery", StayStopped, finish)));
     }
     let (groups, transactions) = (broker.groups.clone(), broker.transactions.clone());

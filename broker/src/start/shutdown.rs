@@ -89,8 +89,8 @@ async fn stuck(broker: &Broker, grace: Duration) -> Abandoned {
         if stopwatch.elapsed() < grace {
             continue;
         }
-        if let Some(flusher) = broker.flushers().iter().find(|flusher| flusher.is_hung()) {
-            return Abandoned::HungDir(flusher.dir().path().to_owned());
+        if let Some(handle) = broker.dir_handles().iter().find(|handle| handle.health.is_hung()) {
+            return Abandoned::HungDir(handle.dir().path().to_owned());
         }
         if broker.topics.is_stalled() {
             return Abandoned::StalledMetadata;

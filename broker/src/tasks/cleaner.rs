@@ -21,7 +21,7 @@ pub(crate) async fn run(cleaner: Arc<Cleaner>) {
             checking.roll_overdue_segments();
             checking.has_work()
         };
-        if disk_round::run(&cleaner.flushers, round).await == Some(true) {
+        if disk_round::run(&cleaner.dir_handles, round).await == Some(true) {
             cleaner.spawn_worker();
         }
     }

@@ -31,7 +31,7 @@ const REMOTE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs until its task is dropped. The metadata must have caught up before, because an unknown topic counts as deleted.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let dirs = join_all(broker.flushers().iter().map(|flusher| tend(&broker, flusher.dir())));
+    let dirs = join_all(broker.dir_handles().iter().map(|handle| tend(&broker, handle.dir())));
     tokio::join!(dirs, expire_loss_report(&broker), expire_deleted_topics(&broker));
 }
 
@@ -136,7 +136,7 @@ async fn deletions(
         let Some(topic) = topic_of(&image, entry) else {
             // With a stray, the metadata may have been rolled back, and these be the only copies.
             let has_stray =
-                || broker.flushers().iter().any(|it| it.dir().has_strays_of(entry.topic_id, entry.partition));
+                || broker.dir_handles().iter().any(|it| it.dir().has_strays_of(entry.topic_id, entry.partition));
             if known_topics.contains(&entry.topic_id) || !(is_stray || has_stray()) {
                 if entry.severity == Severity::Incident {
                     let (topic, partition) = (&*entry.topic, entry.partition);

@@ -3,20 +3,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::spawn;
 
 const CHECK_EVERY: Duration = Duration::from_millis(500);
 
-/// Runs `round` on a blocking thread. It must skip the directories that are not [available](Flusher::is_available).
+/// Runs `round` on a blocking thread. It must skip the directories that are not [available](DirHandle::is_available).
 ///
 /// Returns `None` after a panic, which the panic hook has logged, and when a directory begins to hang. The round may be stuck in
 /// that directory, and then finishes concurrently with later rounds.
 pub(crate) async fn run<T: Send + 'static>(
-    dirs: &[Arc<Flusher>],
+    dirs: &[Arc<DirHandle>],
     round: impl FnOnce() -> T + Send + 'static,
 ) -> Option<T> {
-    let hung = || dirs.iter().map(|dir| dir.is_hung()).collect::<Vec<_>>();
+    let hung = || dirs.iter().map(|dir| dir.health.is_hung()).collect::<Vec<_>>();
     let mut before = hung();
     let mut running = spawn::blocking(round);
     loop {

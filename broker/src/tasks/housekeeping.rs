@@ -10,22 +10,22 @@ use jackdaw_broker_core::limits;
 use jackdaw_storage::{LogDir, StorageError};
 
 use crate::broker::Broker;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::spawn;
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
     let now = broker.clock.monotonic();
-    let upkeep = |flusher: &Arc<Flusher>| Upkeep {
-        flusher: flusher.clone(),
+    let upkeep = |handle: &Arc<DirHandle>| Upkeep {
+        handle: handle.clone(),
         busy: Arc::default(),
         purging: Arc::default(),
         checkpointed: now,
         swept: now,
     };
-    let mut dirs: Vec<Upkeep> = broker.flushers().iter().map(upkeep).collect();
+    let mut dirs: Vec<Upkeep> = broker.dir_handles().iter().map(upkeep).collect();
     let mut takes_writes = true;
-    let mut online = broker.flushers().len();
+    let mut online = broker.dir_handles().len();
     loop {
         broker.clock.tick();
         let idle_ms = broker.config().connections_max_idle_ms.unwrap_or(u64::MAX);
@@ -37,7 +37,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
             spawn::blocking(move || drop(idle_sets));
         }
         dirs.iter_mut().for_each(|dir| dir.tick(&broker));
-        let still_online = broker.flushers().iter().filter(|flusher| flusher.dir().is_online()).count();
+        let still_online = broker.dir_handles().iter().filter(|handle| handle.dir().is_online()).count();
         if std::mem::replace(&mut online, still_online) != still_online {
             broker.lifecycle.hurry();
         }
@@ -53,7 +53,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// One log directory's. Nobody waits for it: a slow disk holds up neither the clock nor the other directories.
 struct Upkeep {
-    flusher: Arc<Flusher>,
+    handle: Arc<DirHandle>,
     busy: Arc<AtomicBool>,
     purging: Arc<AtomicBool>,
     checkpointed: Duration,
@@ -64,7 +64,7 @@ impl Upkeep {
     fn tick(&mut self, broker: &Arc<Broker>) {
         let every = Duration::from_millis(broker.config().replica_high_watermark_checkpoint_interval_ms);
         let now = broker.clock.monotonic();
-        let dir = self.flusher.dir();
+        let dir = self.handle.dir();
         dir.set_time(now);
         let checkpoint = now.saturating_sub(self.checkpointed) >= every;
         let is_full = dir.is_full();
@@ -86,10 +86,10 @@ impl Upkeep {
         if sweep {
             self.swept = now;
         }
-        let (flusher, busy) = (self.flusher.clone(), Busy(self.busy.clone()));
+        let (handle, busy) = (self.handle.clone(), Busy(self.busy.clone()));
         // A panic in there is reported by the panic hook; the next round tries again.
         spawn::blocking(move || {
-            let (_busy, dir) = (busy, flusher.dir());
+            let (_busy, dir) = (busy, handle.dir());
             dir.unmap_large_maps();
             dir.check_place();
             if is_full {

@@ -44,9 +44,9 @@ async fn expire(broker: &Arc<Broker>) {
 async fn each_log(broker: &Arc<Broker>, expire: impl Fn(&Log) + Send + 'static) {
     let on_thread = broker.clone();
     let round = move || {
-        for flusher in on_thread.flushers().iter().filter(|flusher| !flusher.is_hung()) {
-            flusher.dir().logs().iter().for_each(|log| expire(log));
+        for handle in on_thread.dir_handles().iter().filter(|handle| !handle.health.is_hung()) {
+            handle.dir().logs().iter().for_each(|log| expire(log));
         }
     };
-    disk_round::run(broker.flushers(), round).await;
+    disk_round::run(broker.dir_handles(), round).await;
 }

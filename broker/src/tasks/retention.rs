@@ -68,7 +68,7 @@ async fn run_local(broker: &Arc<Broker>, interval: Duration, latest: &Mutex<Late
     let mut warned = Warned::default();
     loop {
         let on_thread = broker.clone();
-        let round = disk_round::run(broker.flushers(), move || {
+        let round = disk_round::run(broker.dir_handles(), move || {
             let gauges = Round::new(&on_thread, &mut warned).run();
             (gauges, warned)
         });
@@ -135,9 +135,9 @@ struct Enforced {
 impl Round<'_> {
     /// Enforces the retention of local segments. Returns none if the groups are not loaded yet. Blocks.
     fn run(mut self) -> Option<Gauges> {
-        let dirs: Vec<_> = self.broker.flushers().iter().filter(|flusher| flusher.is_available()).collect();
+        let dirs: Vec<_> = self.broker.dir_handles().iter().filter(|handle| handle.is_available()).collect();
         // The scan may read from the disk, and deleting segments waits for syncs, so each directory gets a thread.
-        let mut found = in_parallel(&dirs, |flusher| self.look(&flusher.dir().retention_candidates(self.now_ms)));
+        let mut found = in_parallel(&dirs, |handle| self.look(&handle.dir().retention_candidates(self.now_ms)));
         found.retain(|of_dir| !of_dir.is_empty());
         // A replica that becomes the leader after this check finds no offsets, so its hold keeps everything for this round.
         let partitions = found.iter().flatten().map(|(partition, _)| partition);
@@ -238,8 +238,8 @@ impl Round<'_> {
 
     fn is_online(&self, partition: &Partition) -> bool {
         let dirs = self.broker.topics.dirs().iter();
-        let mut dir = dirs.filter(|flusher| partition.log().path().starts_with(flusher.dir().path()));
-        dir.next().is_none_or(|flusher| flusher.dir().is_online())
+        let mut dir = dirs.filter(|handle| partition.log().path().starts_with(handle.dir().path()));
+        dir.next().is_none_or(|handle| handle.dir().is_online())
     }
 
     fn dropped(

@@ -25,7 +25,7 @@ impl Drop for StopOnDrop {
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let dirs: Vec<_> = broker.flushers().iter().map(|flusher| flusher.dir().clone()).collect();
+    let dirs: Vec<_> = broker.dir_handles().iter().map(|handle| handle.dir().clone()).collect();
     run_in(&dirs, || broker.pause(limits::SKETCH_CHECK)).await;
 }
 

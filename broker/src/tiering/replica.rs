@@ -239,7 +239,7 @@ impl TieredReplica<'_> {
         // A deferred leadership is recorded before the role changes.
         let _role_stays = self.partition.lock_role();
         let (log, head) = (self.partition.log(), state.head.unwrap_or_default());
-        if log.is_deleted() || log.quarantine().is_some() || !log.flusher().dir().is_online() {
+        if log.is_deleted() || log.quarantine().is_some() || !log.dir_handle().dir().is_online() {
             return None;
         }
         if let Some(image) = state.deferred.filter(|image| self.partition.follows_in(image.leader_epoch)) {

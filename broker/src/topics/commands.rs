@@ -26,7 +26,7 @@ use super::Topics;
 use super::error::{ChangeError, DeleteTopicError};
 use super::metadata_store::Writer;
 use super::registry::Topic;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 
 /// A topic that was created, or could be.
 #[derive(Clone, Debug)]
@@ -87,10 +87,10 @@ impl Topics {
     /// Refuses new partitions that only this broker would have while every log directory is full, before anything of them is
     /// written down.
     fn check_room(&self, records: &[Record]) -> Result<(), String> {
-        let has_room = |flusher: &Arc<Flusher>| flusher.dir().is_online() && !flusher.dir().is_full();
+        let has_room = |handle: &Arc<DirHandle>| handle.dir().is_online() && !handle.dir().is_full();
         if !records.iter().any(|record| self.is_needed_for(record))
             || self.hosting.dirs.iter().any(has_room)
-            || !self.hosting.dirs.iter().any(|flusher| flusher.dir().is_full())
+            || !self.hosting.dirs.iter().any(|handle| handle.dir().is_full())
         {
             return Ok(());
         }

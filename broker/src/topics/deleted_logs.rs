@@ -10,7 +10,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::tiered::Tiered;
 use jackdaw_storage::discard::{Entry, Kept, Undeleted};
 
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 
 /// What this broker can bring back of a partition, from both tiers.
 pub(crate) struct DeletedCopy {
@@ -23,19 +23,19 @@ pub(crate) struct DeletedCopy {
 
 impl DeletedCopy {
     /// None if no working directory has an intact entry of the partition. Blocks.
-    pub(crate) fn find(dirs: &[Arc<Flusher>], topic: &DeletedTopic, id: PartitionId) -> Option<DeletedCopy> {
-        let (dir, kept) = entry(dirs, id).filter(|(dir, _)| !dirs[*dir].is_hung())?;
+    pub(crate) fn find(dirs: &[Arc<DirHandle>], topic: &DeletedTopic, id: PartitionId) -> Option<DeletedCopy> {
+        let (dir, kept) = entry(dirs, id).filter(|(dir, _)| !dirs[*dir].health.is_hung())?;
         Some(DeletedCopy::new(&dirs[dir].dir().verify_soft_deleted(&kept).ok()??, &topic.tiered))
     }
 
     /// The time of the oldest records that this broker has of the partition, if it is known. Blocks.
-    pub(crate) fn first_timestamp(dirs: &[Arc<Flusher>], id: PartitionId) -> Option<i64> {
-        let (dir, kept) = entry(dirs, id).filter(|(dir, _)| !dirs[*dir].is_hung())?;
+    pub(crate) fn first_timestamp(dirs: &[Arc<DirHandle>], id: PartitionId) -> Option<i64> {
+        let (dir, kept) = entry(dirs, id).filter(|(dir, _)| !dirs[*dir].health.is_hung())?;
         dirs[dir].dir().first_discarded_timestamp(&kept)
     }
 
     /// The disk space that the partition takes on this broker. Never waits for a disk.
-    pub(crate) fn disk_bytes(dirs: &[Arc<Flusher>], id: PartitionId) -> u64 {
+    pub(crate) fn disk_bytes(dirs: &[Arc<DirHandle>], id: PartitionId) -> u64 {
         entry(dirs, id).map_or(0, |(_, kept)| kept.disk_bytes())
     }
 
@@ -61,7 +61,7 @@ impl DeletedCopy {
     }
 }
 
-fn entry(dirs: &[Arc<Flusher>], (id, index): PartitionId) -> Option<(usize, Arc<Kept>)> {
+fn entry(dirs: &[Arc<DirHandle>], (id, index): PartitionId) -> Option<(usize, Arc<Kept>)> {
     let entries = dirs.iter().enumerate().filter_map(|(dir, it)| Some((dir, it.dir().soft_deleted(id, index)?)));
     entries.max_by_key(|(_, kept)| kept.entry.time_ms)
 }
@@ -79,7 +79,7 @@ pub(super) fn may_return(image: &Image, node: i32, id: PartitionId) -> bool {
 
 /// The log that a replica of an undeleted topic brings back, with its directory. Never waits for a disk.
 pub(super) fn undeleted_log(
-    dirs: &[Arc<Flusher>],
+    dirs: &[Arc<DirHandle>],
     image: &Image,
     node: i32,
     id: PartitionId,

@@ -24,7 +24,7 @@ use super::registry::{FindError, Registry};
 use super::role_retries::RoleRetries;
 use super::verdict::state::Verdicts;
 use super::{log_worker, publish};
-use crate::partition::{Flusher, Partition, View};
+use crate::partition::{DirHandle, Partition, View};
 use crate::spawn::{OnFailure, Supervisor};
 
 /// `request.timeout.ms` may be lowered for requests to other nodes, but the logs of a large topic take seconds.
@@ -41,7 +41,7 @@ pub(super) struct Hosting {
     pub(super) supervisor: Arc<Supervisor>,
     pub(super) config: Arc<ArcSwap<Config>>,
     /// One for each log directory.
-    pub(super) dirs: Vec<Arc<Flusher>>,
+    pub(super) dirs: Vec<Arc<DirHandle>>,
     /// The log directories that could not be opened.
     pub(super) failed_dirs: Vec<FailedDir>,
     pub(super) moves: Moves,
@@ -70,7 +70,7 @@ impl Hosting {
     /// Starts to publish what the quorum commits.
     pub(super) fn start(
         quorum: Arc<MetadataQuorum>,
-        dirs: Vec<Arc<Flusher>>,
+        dirs: Vec<Arc<DirHandle>>,
         failed_dirs: Vec<FailedDir>,
         config: Arc<ArcSwap<Config>>,
         clock: Arc<Clock>,
@@ -169,8 +169,8 @@ impl Hosting {
 
     /// The index of the log directory that the partition is in now.
     pub(super) fn dir_of(&self, partition: &Partition) -> usize {
-        let flusher = partition.flusher();
-        self.dirs.iter().position(|dir| Arc::ptr_eq(dir, &flusher)).expect("partitions live in these directories")
+        let handle = partition.dir_handle();
+        self.dirs.iter().position(|dir| Arc::ptr_eq(dir, &handle)).expect("partitions live in these directories")
     }
 }
 

@@ -15,7 +15,7 @@ use jackdaw_storage::{
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
-use crate::partition::{Flusher, Workers};
+use crate::partition::{DirHandle, Workers};
 use crate::spawn::Supervisor;
 
 /// A log directory that could not be opened. The others serve without it.
@@ -47,7 +47,7 @@ pub(crate) enum DirsError {
 
 /// What became of `log.dirs`.
 pub(crate) struct Opened {
-    pub(crate) flushers: Vec<Arc<Flusher>>,
+    pub(crate) dir_handles: Vec<Arc<DirHandle>>,
     pub(crate) failed: Vec<FailedDir>,
     /// One of those that failed holds the metadata of Apache Kafka: the others may be Kafka's too.
     pub(crate) has_kafkas: bool,
@@ -77,21 +77,21 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>, supervisor: &Arc<Supervi
         return Err(DirsError::AllNew { metadata, cluster_id });
     }
     let workers = Workers::start(supervisor)?;
-    let (mut flushers, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
+    let (mut dir_handles, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
     for (path, opened) in open_all(config, clock, &mut cluster_id) {
         match opened {
             Ok(dir) => {
-                flushers.push(Flusher::start(Arc::new(dir), clock.clone(), workers.clone(), supervisor.clone())?);
+                dir_handles.push(DirHandle::start(Arc::new(dir), clock.clone(), workers.clone(), supervisor.clone())?);
             }
             Err(error) if is_mistake(&error) => mistake = mistake.or(Some(error)),
             Err(error) => failed.push((path, error)),
         }
     }
     if let Some(error) = mistake {
-        close(&flushers); // as cleanly as they were found
+        close(&dir_handles); // as cleanly as they were found
         return Err(error.into());
     }
-    if flushers.is_empty()
+    if dir_handles.is_empty()
         && let Some((_, error)) = failed.pop()
     {
         return Err(error.into());
@@ -102,7 +102,7 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>, supervisor: &Arc<Supervi
         FailedDir { path: path.clone(), reason: error.to_string() }
     };
     let failed = failed.into_iter().map(report).collect();
-    Ok(Opened { flushers, failed, has_kafkas, cluster_id: cluster_id.unwrap_or_default() })
+    Ok(Opened { dir_handles, failed, has_kafkas, cluster_id: cluster_id.unwrap_or_default() })
 }
 
 /// Returns the results in the order of `log.dirs`. Fresh directories are opened last, and not at all after a mistake, because
@@ -180,11 +180,11 @@ fn open_files_max() -> usize {
 }
 
 /// Stops the sync threads and closes the log directories cleanly, in parallel.
-pub(crate) fn close(flushers: &[Arc<Flusher>]) {
-    in_parallel(flushers, |flusher| {
-        flusher.stop();
-        if let Err(error) = flusher.dir().close() {
-            tracing::error!(dir = %flusher.dir().path().display(), %error, "cannot close the log directory cleanly; it will be recovered at the next startup");
+pub(crate) fn close(dir_handles: &[Arc<DirHandle>]) {
+    in_parallel(dir_handles, |handle| {
+        handle.stop();
+        if let Err(error) = handle.dir().close() {
+            tracing::error!(dir = %handle.dir().path().display(), %error, "cannot close the log directory cleanly; it will be recovered at the next startup");
         }
     });
 }
@@ -221,9 +221,9 @@ fn is_mistake(error: &OpenError) -> bool {
 }
 
 /// Syncs what the last run had not, while requests are served.
-pub(crate) fn finish_recovery(flusher: &Flusher) {
-    if let Err(error) = flusher.dir().finish_recovery() {
-        tracing::warn!(dir = %flusher.dir().path().display(), %error, "cannot fsync the recovered logs");
+pub(crate) fn finish_recovery(handle: &DirHandle) {
+    if let Err(error) = handle.dir().finish_recovery() {
+        tracing::warn!(dir = %handle.dir().path().display(), %error, "cannot fsync the recovered logs");
     }
 }
 

@@ -171,9 +171,9 @@ impl Hosting {
             groups.entry(group).or_default().push(partition.log().clone());
         }
         for ((dir, reason), logs) in groups {
-            let flusher = &self.dirs[dir];
-            if let Err(error) = flusher.dir().discard(&logs, reason) {
-                let dir = flusher.dir().path().display();
+            let handle = &self.dirs[dir];
+            if let Err(error) = handle.dir().discard(&logs, reason) {
+                let dir = handle.dir().path().display();
                 tracing::error!(%dir, %error, "cannot delete obsolete logs");
             }
         }

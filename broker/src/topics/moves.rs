@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 use super::hosting::Hosting;
 use super::registry::FindError;
-use crate::partition::{Flusher, Partition};
+use crate::partition::{DirHandle, Partition};
 use crate::spawn::OnFailure;
 
 /// The time between two checks of whether a move's source still hangs, or the controller has recorded its copy.
@@ -101,7 +101,7 @@ enum Stage {
 
 struct Left {
     dir: usize,
-    flusher: Arc<Flusher>,
+    handle: Arc<DirHandle>,
     log: Arc<Log>,
     since: Duration,
 }
@@ -181,7 +181,7 @@ impl Hosting {
                 return Err(MoveError::UnknownPartition);
             }
         };
-        let is_there = Arc::ptr_eq(&partition.flusher(), &self.dirs[dir]);
+        let is_there = Arc::ptr_eq(&partition.dir_handle(), &self.dirs[dir]);
         let running = self.moves.state.lock().moves.iter().find(|running| running.is_of(&partition)).cloned();
         if let Some(running) = running {
             if running.dir == dir {
@@ -193,7 +193,7 @@ impl Hosting {
             return Ok(());
         }
         self.remove_left(|left| {
-            Arc::ptr_eq(&left.flusher, &self.dirs[dir]) && (left.log.topic(), left.log.partition()) == (topic, index)
+            Arc::ptr_eq(&left.handle, &self.dirs[dir]) && (left.log.topic(), left.log.partition()) == (topic, index)
         });
         let id = (partition.topic_id(), index);
         let source = self.copy_id(id).map_or_else(|| partition.log().read_copy_id(), Ok)?;
@@ -216,9 +216,9 @@ impl Hosting {
 
     /// Goes on with the moves that were interrupted when the broker stopped.
     pub(super) fn resume_moves(self: &Arc<Self>) {
-        for flusher in &self.dirs {
-            for (topic, partition) in flusher.dir().interrupted_moves() {
-                let path = absolute(flusher.dir().path());
+        for handle in &self.dirs {
+            for (topic, partition) in handle.dir().interrupted_moves() {
+                let path = absolute(handle.dir().path());
                 if let Err(error) = self.move_partition(topic, *partition, &path.to_string_lossy()) {
                     tracing::warn!(topic, partition, to = %path.display(), %error, "cannot resume an interrupted move to another log directory");
                 }
@@ -258,7 +258,7 @@ impl Hosting {
         if self.failed_dirs.iter().any(|failed| is_it(&failed.path)) {
             return Err(MoveError::DirOffline(path.into()));
         }
-        let dir = self.dirs.iter().position(|flusher| is_it(flusher.dir().path()));
+        let dir = self.dirs.iter().position(|handle| is_it(handle.dir().path()));
         let dir = dir.ok_or_else(|| MoveError::UnknownDir(path.into()))?;
         if self.dirs[dir].dir().is_online() { Ok(dir) } else { Err(MoveError::DirOffline(path.into())) }
     }
@@ -303,7 +303,9 @@ impl Hosting {
                 left.dir == dir && self.clock.monotonic() - left.since >= limits::MOVED_LOG_READABLE
             });
             if copied > 0 {
-                std::thread::sleep(self.dirs[dir].pause_for_commits("a move between log directories", &mut resumes_at));
+                std::thread::sleep(
+                    self.dirs[dir].health.pause_for_commits("a move between log directories", &mut resumes_at),
+                );
             }
             self.throttle(copied, moves);
         }
@@ -370,10 +372,10 @@ impl Hosting {
 
     /// Whether that entry is recorded, and the source does not hang, which would delay every other move.
     fn may_take_over(&self, running: &Move) -> bool {
-        let from = running.partition.flusher();
+        let from = running.partition.dir_handle();
         *running.stage.lock() == Stage::Announced
             && !self.copy_ids.is_awaited(running.partition_id())
-            && !(from.is_hung() && from.dir().is_online())
+            && !(from.health.is_hung() && from.dir().is_online())
     }
 
     /// Requests an entry that names only the copy which stays in use, unless the move has ended before.
@@ -400,7 +402,7 @@ impl Hosting {
 
     fn take_over(&self, running: &Move, future: &FutureLog) -> Result<(), StorageError> {
         let (partition, to) = (&running.partition, &self.dirs[running.dir]);
-        let (from, old) = (partition.flusher(), partition.log().clone());
+        let (from, old) = (partition.dir_handle(), partition.log().clone());
         let from_dir = self.dir_of(partition);
         future.take_over(|log| {
             // Before the move can be seen, so that a shutdown waits for the entry.
@@ -417,7 +419,7 @@ impl Hosting {
         }
         // The last of it was copied and not synced, and nobody may write any more.
         partition.sync_soon();
-        let left = Left { dir: running.dir, flusher: from.clone(), log: old.clone(), since: self.clock.monotonic() };
+        let left = Left { dir: running.dir, handle: from.clone(), log: old.clone(), since: self.clock.monotonic() };
         self.moves.state.lock().left.push(left);
         tracing::info!(
             topic = %partition.topic(), partition = partition.index(), from = %from.dir().path().display(),
@@ -480,7 +482,7 @@ impl Hosting {
             due
         };
         for left in due {
-            let dir = left.flusher.dir();
+            let dir = left.handle.dir();
             if let Err(error) = dir.discard(std::slice::from_ref(&left.log), Reason::Moved) {
                 let (topic, partition) = (left.log.topic(), left.log.partition());
                 let dir = dir.path().display();

@@ -16,7 +16,7 @@ use uuid::Uuid;
 use super::replica_state::Replicas;
 use crate::partition::invalidations::{Invalidated, Invalidations};
 use crate::partition::traffic::{Traffic, TrafficTotals};
-use crate::partition::{Flusher, Partition};
+use crate::partition::{DirHandle, Partition};
 
 /// One topic as hosted here.
 #[derive(Clone)]
@@ -87,9 +87,9 @@ impl Topic {
     }
 
     /// A partition of this topic that is not open yet.
-    pub(super) fn new_partition(&self, index: usize, log: Arc<Log>, flusher: &Arc<Flusher>) -> Arc<Partition> {
+    pub(super) fn new_partition(&self, index: usize, log: Arc<Log>, handle: &Arc<DirHandle>) -> Arc<Partition> {
         let (name, config, traffic) = (self.name().clone(), self.config.clone(), self.traffic.clone());
-        Partition::new(name, self.id(), index as i32, log, config, flusher.clone(), traffic)
+        Partition::new(name, self.id(), index as i32, log, config, handle.clone(), traffic)
     }
 }
 

@@ -333,21 +333,21 @@ fn while_the_controllers_own_disk_is_full_topics_are_made_that_others_have() {
     let config = Config::load(&jackdaw_broker_core::config::ConfigSources::default()).unwrap().config;
     let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
     let logs = LogDir::open(temp.path(), options, &|_| log.clone(), &|_| {}).unwrap();
-    let flusher = testing::flusher(Arc::new(logs), clock.clone());
-    let quorum = MetadataQuorum::alone(1, &temp.path().join("quorum"), flusher.dir().cluster_id()).unwrap();
+    let handle = testing::dir_handle(Arc::new(logs), clock.clone());
+    let quorum = MetadataQuorum::alone(1, &temp.path().join("quorum"), handle.dir().cluster_id()).unwrap();
     let config = Arc::new(ArcSwap::from_pointee(config));
-    let topics = testing::open_topics(Arc::new(quorum), vec![flusher.clone()], config, clock).unwrap();
+    let topics = testing::open_topics(Arc::new(quorum), vec![handle.clone()], config, clock).unwrap();
     topics.host(None).unwrap();
     let create = |name: &str| topics.create(&[CreateTopic::with_defaults(name)], false).remove(0);
     is_full.store(true, Ordering::Relaxed);
     create("found-full").unwrap_err();
-    assert!(flusher.dir().is_full());
+    assert!(handle.dir().is_full());
     create("here").unwrap_err();
     topics.change(|_| (registered(2, registration(2, far_epoch(2))).to_vec(), ())).unwrap();
     let made = create("elsewhere").unwrap();
     assert_eq!(*made.image.partitions[0].replicas, [2]);
     topics.stop();
-    flusher.stop();
+    handle.stop();
 }
 
 #[tokio::test(flavor = "multi_thread")]

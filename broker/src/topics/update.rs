@@ -13,7 +13,7 @@ use super::log_queues::{Job, LogId, LogQueues};
 use super::placement::{Candidate, choose};
 use super::registry::{Registry, Topic};
 use super::replica_state::{State, StoredLog};
-use crate::partition::{Flusher, Partition};
+use crate::partition::{DirHandle, Partition};
 
 /// A change of the registry in progress. There is one at a time.
 pub(super) struct Update<'a> {
@@ -121,7 +121,7 @@ impl<'a> Update<'a> {
         if !self.queues.is_free(&log) {
             return;
         }
-        let has_stray = |flusher: &Arc<Flusher>| flusher.dir().has_strays_of(log.topic_id, log.index as i32);
+        let has_stray = |handle: &Arc<DirHandle>| handle.dir().has_strays_of(log.topic_id, log.index as i32);
         let wish = self.hosting.moves.take_wish(&log.topic, log.index as i32);
         let kept = undeleted_log(
             &self.hosting.dirs,
@@ -141,16 +141,16 @@ impl<'a> Update<'a> {
         let hosting = self.hosting;
         if self.candidates.is_empty() {
             let settings = Settings::of(&hosting.config.load(), &hosting.registry.load().image, hosting.clock.now_ms());
-            self.candidates.extend(hosting.dirs.iter().enumerate().map(|(dir, flusher)| {
+            self.candidates.extend(hosting.dirs.iter().enumerate().map(|(dir, handle)| {
                 Candidate {
                     partitions: 0,
-                    free: flusher
+                    free: handle
                         .space()
                         .filter(|_| settings.mode >= Mode::Heal)
                         .map(|it| it.free_below(settings.disk_threshold)),
-                    is_online: flusher.dir().is_online(),
+                    is_online: handle.dir().is_online(),
                     // One that hangs may return, so it is a last resort too.
-                    is_full: flusher.dir().is_full() || flusher.is_hung(),
+                    is_full: handle.dir().is_full() || handle.health.is_hung(),
                     is_cordoned: hosting.is_cordoned(dir),
                 }
             }));

@@ -87,7 +87,7 @@ impl Hosting {
         found.set_strays_aside(image, &self.config.load(), &self.dirs);
         self.undelete_missing_logs(image, found);
         found.absent = self.absent_dirs(image);
-        found.lacks_disk = self.dirs.iter().any(|flusher| !flusher.dir().missing_disks().is_empty());
+        found.lacks_disk = self.dirs.iter().any(|handle| !handle.dir().missing_disks().is_empty());
         self.copy_ids.begin_checks(image);
         found.accepting_dirs = self.accepting_dirs();
         found.has_other_disks = self.has_no_registered_dir(image);

@@ -153,7 +153,7 @@ fn write_one(
     let epoch = partition
         .try_append(records, None, now_ms, &mut results)
         .or_else(|| {
-            partition.flusher().queue().try_wait(|| partition.append_blocking(records, None, now_ms, &mut results))
+            partition.dir_handle().queue().try_wait(|| partition.append_blocking(records, None, now_ms, &mut results))
         })
         .ok_or(ResponseError::RequestTimedOut)?;
     let appended = results.pop().ok_or_else(|| errors::unexpected(&"the append of a marker has no result"))?;

@@ -108,7 +108,7 @@ impl Pieces {
         cache.evict_deleted(&listing.registry.image);
         let cached = cache.entries(&variant);
         // A directory goes offline without a metadata change, and stays offline. From then on, cached topics could be wrong.
-        let uses_cache = ctx.broker.topics.dirs().iter().all(|flusher| flusher.dir().is_online());
+        let uses_cache = ctx.broker.topics.dirs().iter().all(|handle| handle.dir().is_online());
         let mut buffer = BytesMut::new();
         let mut encode = |topic: &MetadataResponseTopic| -> Result<Arc<[u8]>, String> {
             buffer.clear();

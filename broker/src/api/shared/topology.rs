@@ -190,7 +190,7 @@ pub(crate) fn view(
     let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect::<Vec<_>>();
     let this = brokers.this.id;
     let hosted = partition.replicas.contains(&this).then(|| topic.partition(index as i32));
-    let failed = matches!(&hosted, Some(Ok(hosted)) if !hosted.flusher().dir().is_online());
+    let failed = matches!(&hosted, Some(Ok(hosted)) if !hosted.dir_handle().dir().is_online());
     let offline = matches!(hosted, Some(Err(FindError::Offline))) || failed && takes_writes;
     let leader = match partition.leader {
         leader if leader == this && offline => Err(ResponseError::LeaderNotAvailable),

@@ -54,13 +54,14 @@ pub(crate) fn check_directories(broker: &Broker) {
 }
 
 fn sample(broker: &Broker, scheduling: Duration) {
-    let (flushers, settings, peers) =
-        (broker.flushers(), Settings::of(&broker.config()), broker.lifecycle.delays.lock().peers);
+    let (dir_handles, settings, peers) =
+        (broker.dir_handles(), Settings::of(&broker.config()), broker.lifecycle.delays.lock().peers);
     broker.topics.view().set_stall_max(settings.stall_max);
     let mut health = broker.lifecycle.health.lock();
-    let samples =
-        Vec::from_iter(flushers.iter().map(|it| it.sample(scheduling, || broker.topics.view().is_outrun(it))));
-    let can_leave = |at: usize| !replicas_that_can_leave(broker, |it| std::ptr::eq(it, &*flushers[at])).is_empty();
+    let samples = Vec::from_iter(
+        dir_handles.iter().map(|it| it.health.sample(scheduling, || broker.topics.view().is_outrun(it))),
+    );
+    let can_leave = |at: usize| !replicas_that_can_leave(broker, |it| std::ptr::eq(it, &*dir_handles[at])).is_empty();
     health.check_directories(broker.clock.monotonic(), &samples, (settings, peers), can_leave);
 }
 
@@ -93,7 +94,8 @@ fn check_metadata(broker: &Broker) -> MetadataState {
 /// A connection whose append is blocked cannot learn that its leader was replaced, so it is closed once after the handover.
 async fn release_blocked_producers(broker: &Broker, has_disconnected: &mut bool) {
     let stall_max = broker.topics.view().stall_max();
-    let is_blocked = broker.flushers().iter().any(|it| it.is_degraded() && it.queue().blocked_appends() >= stall_max);
+    let is_blocked =
+        broker.dir_handles().iter().any(|it| it.health.is_degraded() && it.queue().blocked_appends() >= stall_max);
     *has_disconnected &= is_blocked;
     if is_blocked && !*has_disconnected && !leaving_replicas(broker).iter().any(|it| it.is_leader()) {
         *has_disconnected = true;

@@ -40,6 +40,6 @@ fn needs_fenced_broker(broker: &Broker) -> bool {
     let topics = &broker.topics;
     let has_disk_fault = topics.may_miss_logs()
         || topics.has_suspects()
-        || broker.flushers().iter().any(|it| !it.is_available() || it.dir().is_full());
+        || broker.dir_handles().iter().any(|it| !it.is_available() || it.dir().is_full());
     has_disk_fault && topics.image().brokers.iter().any(|(id, it)| *id != broker.node_id() && it.fenced)
 }

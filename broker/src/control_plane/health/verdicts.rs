@@ -7,7 +7,7 @@ use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
 
 use crate::broker::Broker;
 use crate::cluster::state::Delays;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::partition::traffic::Flow;
 
 fn ms(time: Duration) -> u64 {
@@ -20,10 +20,10 @@ pub(super) fn publish(broker: &Broker) {
     let is_suspect = health.directories().iter().any(|it| !it.slow_time().is_zero());
     delays.slow_since = is_suspect.then(|| delays.slow_since.unwrap_or_else(|| (now, written_bytes(broker))));
     let (backoff, mut has_news, mut degraded) = (delays.peers.backoff(health.settings()), false, Vec::new());
-    for (flusher, directory) in broker.flushers().iter().zip(health.directories()) {
-        has_news |= apply_hang(flusher, directory.is_hung(), health.settings().hang_timeout);
-        let report = describe(broker, delays, flusher, directory, backoff);
-        has_news |= apply_degradation(delays, now, flusher, report.as_ref());
+    for (handle, directory) in broker.dir_handles().iter().zip(health.directories()) {
+        has_news |= apply_hang(handle, directory.is_hung(), health.settings().hang_timeout);
+        let report = describe(broker, delays, handle, directory, backoff);
+        has_news |= apply_degradation(delays, now, handle, report.as_ref());
         degraded.extend(report);
     }
     let delay = health.recent_delay();
@@ -43,18 +43,18 @@ fn written_bytes(broker: &Broker) -> u64 {
 fn describe(
     broker: &Broker,
     delays: &Delays,
-    flusher: &Flusher,
+    handle: &DirHandle,
     directory: &Directory,
     backoff: Duration,
 ) -> Option<DegradedDirectory> {
     let (evidence, now) = (directory.degraded()?, broker.clock.monotonic());
-    let path = flusher.dir().path().display().to_string();
+    let path = handle.dir().path().display().to_string();
     let at_verdict = delays.own_directory(&path).cloned().unwrap_or_else(|| {
         let (since, bytes) = delays.slow_since.unwrap_or_default();
         DegradedDirectory {
             broker: broker.node_id(),
             bytes_per_second: written_bytes(broker).saturating_sub(bytes) / ms(now.saturating_sub(since)).max(1) * 1000,
-            background_work: flusher.background_work_since(since).map(str::to_owned),
+            background_work: handle.health.background_work_since(since).map(str::to_owned),
             path,
             ..DegradedDirectory::default()
         }
@@ -72,13 +72,13 @@ fn describe(
 fn apply_degradation(
     delays: &mut Delays,
     now: Duration,
-    flusher: &Flusher,
+    handle: &DirHandle,
     report: Option<&DegradedDirectory>,
 ) -> bool {
-    if report.is_some() == flusher.is_degraded() {
+    if report.is_some() == handle.health.is_degraded() {
         return false;
     }
-    let dir = flusher.dir().path().display().to_string();
+    let dir = handle.dir().path().display().to_string();
     delays.recovered.retain(|(_, it)| it.path != dir);
     if let Some(report) = report {
         tracing::warn!(
@@ -93,23 +93,23 @@ fn apply_degradation(
         delays.recovered.extend(last.map(|it| (now, it)));
         tracing::info!(%dir, "this log directory is no longer degraded: its replicas rejoin their ISRs");
     }
-    flusher.set_degraded(report.is_some());
+    handle.health.set_degraded(report.is_some());
     true
 }
 
 /// Returns whether the verdict has changed. No operation has failed, so the logs are intact when the disk responds again.
-fn apply_hang(flusher: &Flusher, is_hung: bool, timeout: Duration) -> bool {
-    if flusher.is_hung() == is_hung {
+fn apply_hang(handle: &DirHandle, is_hung: bool, timeout: Duration) -> bool {
+    if handle.health.is_hung() == is_hung {
         return false;
     }
-    flusher.set_hung(is_hung);
-    let dir = flusher.dir().path().display();
+    handle.health.set_hung(is_hung);
+    let dir = handle.dir().path().display();
     if is_hung {
         tracing::error!(
             %dir, ?timeout,
             "a disk operation hangs (log.dir.io.timeout.ms): taking the log directory offline until it completes"
         );
-    } else if flusher.dir().is_online() {
+    } else if handle.dir().is_online() {
         tracing::info!(%dir, "the disk responds again: the log directory is back online");
     }
     true

@@ -38,7 +38,7 @@ async fn a_node_alone_is_registered_and_leads_before_it_serves() {
     assert_eq!(registered.registration.epoch, broker.broker().lifecycle.epoch());
     assert_eq!(registered.registration.rack.as_deref(), Some("r1"));
     assert_eq!(i32::from(registered.registration.listeners[0].port), broker.port());
-    let dir = broker.broker().flushers()[0].dir().directory_id().to_string();
+    let dir = broker.broker().dir_handles()[0].dir().directory_id().to_string();
     assert_eq!(registered.registration.dirs, [dir]);
     assert_eq!(registered.registration.message_max_bytes, 1_048_588);
 }
@@ -229,7 +229,7 @@ async fn a_full_disk_is_told_at_once_and_not_with_the_next_heartbeat() {
     let (_disk, partition) = on_full_disk(&here.topics.partition("t", 0).unwrap());
     here.topics.view().tell_full(&partition);
     until("the partition to go on without the full disk", || in_sync() == [7]).await;
-    partition.flusher().stop();
+    partition.dir_handle().stop();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -97,8 +97,8 @@ fn relation(broker: &Broker, position: &LogPosition) -> Option<(Relation, i64, i
     let LogPosition { partition: id, start, end: Boundary { offset: end, epoch: last_epoch }, .. } = *position;
     let Boundary { offset: committed, epoch: committed_epoch } = position.committed;
     let partition = broker.topics.partition_by_id(id.0, id.1)?;
-    let (log, flusher, node, image) = (partition.log(), partition.flusher(), broker.node_id(), broker.topics.image());
-    if !(0..=end).contains(&start) || log.quarantine().is_some() || !flusher.dir().is_online() {
+    let (log, handle, node, image) = (partition.log(), partition.dir_handle(), broker.node_id(), broker.topics.image());
+    if !(0..=end).contains(&start) || log.quarantine().is_some() || !handle.dir().is_online() {
         return None;
     }
     let (own_start, own_end) = (log.log_start_offset(), log.log_end_offset());
@@ -163,7 +163,7 @@ fn relation(broker: &Broker, position: &LogPosition) -> Option<(Relation, i64, i
         log.follow_log_start(start).ok()?;
     }
     if !is_eligible && log.flushed_offset() < end {
-        flusher.dir().finish_recovery().ok()?;
+        handle.dir().finish_recovery().ok()?;
     }
     // Eligibility shows that a replaced tail was not committed afterwards.
     Some((if is_replaced && !is_eligible { Relation::Replaces } else { Relation::Continues }, own_epoch, own_end))
@@ -183,7 +183,7 @@ fn epoch_of_unreadable(broker: &Broker, id: PartitionId) -> i64 {
 /// A directory that could not be opened may have any of the logs that are missing.
 fn is_offline(broker: &Broker, (id, index): PartitionId) -> bool {
     match broker.topics.partition_by_id(id, index) {
-        Some(partition) => !partition.flusher().dir().is_online(),
-        None => !broker.topics.failed_dirs().is_empty() || broker.flushers().iter().any(|it| !it.dir().is_online()),
+        Some(partition) => !partition.dir_handle().dir().is_online(),
+        None => !broker.topics.failed_dirs().is_empty() || broker.dir_handles().iter().any(|it| !it.dir().is_online()),
     }
 }

@@ -15,7 +15,7 @@ use crate::coordinator::machine::Machine;
 /// not awaited again until its queue is empty.
 const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Identifies a log directory, by the address of its flusher.
+/// Identifies a log directory, by the address of its handle.
 type DirId = usize;
 
 /// The job queue of each log directory that has a thread running.
@@ -29,7 +29,7 @@ struct Queue {
 }
 
 fn dir_of<M: Machine>(cell: &Cell<M>) -> DirId {
-    Arc::as_ptr(cell.partition.log().flusher()).addr()
+    Arc::as_ptr(cell.partition.log().dir_handle()).addr()
 }
 
 impl Background {

@@ -98,7 +98,7 @@ impl<M: Machine> Shards<M> {
             // A shard whose lock is held for long is in a slow append, so it counts as ready.
             let status = cell.inner.lock_unless_stalled().map_or(Status::Ready, |inner| inner.status);
             let is_served = matches!(status, Status::Ready | Status::Loading);
-            is_served && cell.partition.flusher().dir().is_online()
+            is_served && cell.partition.dir_handle().dir().is_online()
         });
         if serves {
             return Ok(());
@@ -149,12 +149,12 @@ impl<M: Machine> Cell<M> {
     /// Returns true, and marks the shard for loading, if it has failed, its backoff has passed, and its disk is online and not
     /// full.
     fn may_resume(&self, now_ms: u64) -> bool {
-        let flusher = self.partition.flusher();
+        let handle = self.partition.dir_handle();
         let Some(mut inner) = self.inner.lock_unless_stalled() else { return false };
         if inner.status != Status::Failed || now_ms < inner.retry_at_ms {
             return false;
         }
-        if !flusher.dir().is_online() || flusher.dir().is_full() {
+        if !handle.dir().is_online() || handle.dir().is_full() {
             return false;
         }
         inner.status = Status::Loading;

@@ -9,7 +9,7 @@ use jackdaw_storage::discard::{Reason, Severity};
 
 use crate::broker::Broker;
 use crate::metrics::scrape::{Labels, Scrape};
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 
 /// The facts of a log directory that may take a wait for its disk.
 pub(super) struct DirReading {
@@ -19,8 +19,8 @@ pub(super) struct DirReading {
 }
 
 impl DirReading {
-    pub(super) fn read(flusher: &Flusher) -> DirReading {
-        let dir = flusher.dir();
+    pub(super) fn read(handle: &DirHandle) -> DirReading {
+        let dir = handle.dir();
         DirReading {
             total_and_usable_bytes: dir.total_and_usable_bytes().ok(),
             journal_used_and_total_bytes: dir.journal_used_and_total_bytes(),
@@ -40,8 +40,8 @@ pub(super) struct DirState {
 impl DirState {
     /// Waits for the disk.
     #[cfg(test)]
-    pub(super) fn read(flusher: &Flusher) -> DirState {
-        DirState { reading: Some(Arc::new(DirReading::read(flusher))), is_responsive: true }
+    pub(super) fn read(handle: &DirHandle) -> DirState {
+        DirState { reading: Some(Arc::new(DirReading::read(handle))), is_responsive: true }
     }
 
     fn total_and_usable_bytes(&self) -> Option<(u64, u64)> {
@@ -54,7 +54,7 @@ fn labels(path: &Path) -> Labels {
 }
 
 pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState]) {
-    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir());
+    let dirs = || broker.dir_handles().iter().map(|handle| handle.dir());
     let rows: Vec<_> = dirs().zip(states).map(|(dir, state)| (labels(dir.path()), state)).collect();
     let help = "Size of the log directory's file system";
     scrape.gauge_rows("jackdaw_log_dir_capacity_bytes", help, &rows, |it| Some(it.total_and_usable_bytes()?.0));
@@ -63,7 +63,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState])
     let help = "Whether the log directory did not report its free space in time for this scrape";
     scrape.gauge_rows("jackdaw_log_dir_unresponsive", help, &rows, |it| !it.is_responsive);
 
-    let opened = broker.flushers().iter().map(|flusher| (labels(flusher.dir().path()), flusher.is_available()));
+    let opened = broker.dir_handles().iter().map(|handle| (labels(handle.dir().path()), handle.is_available()));
     let failed = broker.topics.failed_dirs().iter().map(|dir| (labels(&dir.path), false));
     let rows: Vec<_> = opened.chain(failed).collect();
     scrape.gauge_rows("jackdaw_log_dir_online", "Whether the log directory is online", &rows, |is_online| *is_online);
@@ -79,7 +79,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState])
 }
 
 fn collect_journal(scrape: &mut Scrape, broker: &Broker, states: &[DirState]) {
-    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir());
+    let dirs = || broker.dir_handles().iter().map(|handle| handle.dir());
     let bytes = |state: &DirState| state.reading.as_ref().map(|reading| reading.journal_used_and_total_bytes);
     let rows: Vec<_> = dirs().zip(states).map(|(dir, state)| (labels(dir.path()), bytes(state))).collect();
     let help = "Size of the frames in the log directory's journal";
@@ -92,7 +92,7 @@ fn collect_journal(scrape: &mut Scrape, broker: &Broker, states: &[DirState]) {
 }
 
 fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
-    let dirs = || broker.flushers().iter().map(|flusher| flusher.dir());
+    let dirs = || broker.dir_handles().iter().map(|handle| handle.dir());
     let rows: Vec<_> = dirs().map(|dir| (labels(dir.path()), dir.discarded())).collect();
     let help = "Size of the discarded records that the log directory keeps, without stray partitions";
     let sizes = dirs().map(|dir| (labels(dir.path()), dir.discarded_bytes(|kept| kept.entry.reason != Reason::Stray)));

@@ -35,7 +35,7 @@ impl Sampler {
     /// `workers` is the runtime of the request workers.
     pub(crate) fn new(broker: Arc<Broker>, workers: Handle) -> Sampler {
         Sampler {
-            dirs: broker.flushers().iter().map(|_| Probe::default()).collect(),
+            dirs: broker.dir_handles().iter().map(|_| Probe::default()).collect(),
             lag: Probe::default(),
             lag_reader: LagReader::new(broker.clone(), workers),
             window: Window::new(Totals::read(&broker)),
@@ -45,9 +45,9 @@ impl Sampler {
 
     /// The readings for one scrape. Takes at most [`WAIT`].
     pub(crate) async fn read(&self) -> Readings {
-        let dirs = self.dirs.iter().zip(self.broker.flushers()).map(|(probe, flusher)| async move {
-            let flusher = flusher.clone();
-            probe.refresh(async move { spawn::blocking(move || DirReading::read(&flusher)).await.ok() });
+        let dirs = self.dirs.iter().zip(self.broker.dir_handles()).map(|(probe, handle)| async move {
+            let handle = handle.clone();
+            probe.refresh(async move { spawn::blocking(move || DirReading::read(&handle)).await.ok() });
             let is_responsive = timeout(WAIT, probe.finished()).await.is_ok();
             DirState { reading: probe.latest(), is_responsive }
         });

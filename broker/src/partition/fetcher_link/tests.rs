@@ -26,8 +26,8 @@ fn unsynced_replica(like: &Partition, is_stalled: Arc<AtomicBool>) -> (tempfile:
     let mut records = BatchBuilder::new(Codec::None);
     records.push(1, None, Some(b"x"), &[]);
     log.append_as_follower(0, &[Batch::check(records.build()).unwrap()], Buffering::Off, 1).unwrap();
-    let flusher = testing::flusher(dir, Arc::new(Clock::new()));
-    (temp, Partition::new(like.topic().clone(), like.topic_id(), 0, log, like.topic_config(), flusher, Arc::default()))
+    let handle = testing::dir_handle(dir, Arc::new(Clock::new()));
+    (temp, Partition::new(like.topic().clone(), like.topic_id(), 0, log, like.topic_config(), handle, Arc::default()))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -45,5 +45,5 @@ async fn a_stalled_log_directory_does_not_delay_the_sync_of_another() {
     is_stalled.store(false, Ordering::SeqCst);
     assert!(syncing.await.unwrap().is_empty());
     assert_eq!(slow.log().durable_offset(), 1);
-    [slow, fast].iter().for_each(|partition| partition.flusher().stop());
+    [slow, fast].iter().for_each(|partition| partition.dir_handle().stop());
 }

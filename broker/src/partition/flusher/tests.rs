@@ -31,9 +31,9 @@ fn partition_with(dir: &std::path::Path, settings: &[(&str, &str)]) -> Arc<Parti
     let config = Arc::new(TopicConfig::resolve(&own, &Config::default()));
     let options = LogDirOptions { journal_bytes: 2 << 20, ..LogDirOptions::new(1) };
     let dir = LogDir::open(dir, options, &|_| config.log(), &|_| {}).unwrap();
-    let flusher = testing::flusher(Arc::new(dir), Arc::new(Clock::new()));
-    let log = flusher.dir().create("t", Uuid::from_u128(7), 0, config.shared_log()).unwrap();
-    Partition::new("t".into(), Uuid::from_u128(7), 0, log, config, flusher, Arc::default())
+    let handle = testing::dir_handle(Arc::new(dir), Arc::new(Clock::new()));
+    let log = handle.dir().create("t", Uuid::from_u128(7), 0, config.shared_log()).unwrap();
+    Partition::new("t".into(), Uuid::from_u128(7), 0, log, config, handle, Arc::default())
 }
 
 fn produce(partition: &Arc<Partition>) {
@@ -53,7 +53,7 @@ fn so_many_records_as_flush_messages_says_are_on_the_disk_when_their_append_retu
         partition.log().flushed_offset()
     });
     assert_eq!(synced, [0, 0, 3, 3, 3, 6]);
-    partition.flusher().stop();
+    partition.dir_handle().stop();
 }
 
 #[test]
@@ -66,12 +66,12 @@ fn what_nobody_waits_for_is_synced_when_flush_ms_is_over() {
             std::thread::yield_now();
         }
     }
-    partition.flusher().stop();
+    partition.dir_handle().stop();
 }
 
 /// Appends one record and waits until it is acknowledged. Returns whether it was synced through the journal, without a flush.
 fn is_journaled(partition: &Arc<Partition>) -> bool {
-    partition.flusher().dir().run_checkpointer().unwrap();
+    partition.dir_handle().dir().run_checkpointer().unwrap();
     produce(partition);
     let end = partition.log().log_end_offset();
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
@@ -89,7 +89,7 @@ fn small_appends_are_acknowledged_from_a_journal_that_is_made_when_it_is_missed_
     let flushed = partition.log().flushed_offset();
     assert!((0..10_000).any(|_| !is_journaled(&partition) || partition.log().flushed_offset() > flushed));
     assert!((0..10_000).any(|_| is_journaled(&partition)), "it took nothing more");
-    partition.flusher().stop();
+    partition.dir_handle().stop();
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn what_is_in_the_page_cache_is_acknowledged_where_write_caching_says_so() {
         produce(&partition);
         assert_eq!(partition.log().flushed_offset(), 0);
         assert_eq!(partition.is_acknowledged(1, partition.leader_epoch()), is_acknowledged);
-        partition.flusher().stop();
+        partition.dir_handle().stop();
     }
 }
 
@@ -108,11 +108,11 @@ fn what_is_in_the_page_cache_is_acknowledged_where_write_caching_says_so() {
 fn a_log_is_synced_with_its_own_directory_though_its_partition_is_moved_meanwhile() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let [partition, copy] = [&from, &to].map(|dir| partition_with(dir.path(), &[]));
-    let (log, old, new) = (partition.log(), partition.flusher(), copy.flusher());
+    let (log, old, new) = (partition.log(), partition.dir_handle(), copy.dir_handle());
     partition.move_to(copy.log().clone(), new.clone());
-    assert!(Arc::ptr_eq(log.flusher(), &old));
-    assert!(Arc::ptr_eq(partition.log().flusher(), &new));
-    [old, new].iter().for_each(|flusher| flusher.stop());
+    assert!(Arc::ptr_eq(log.dir_handle(), &old));
+    assert!(Arc::ptr_eq(partition.log().dir_handle(), &new));
+    [old, new].iter().for_each(|handle| handle.stop());
 }
 
 #[test]
@@ -121,10 +121,10 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
     for count in [1, limits::SYNC_THREADS as i32 + 1, 100] {
         let temp = tempfile::tempdir().unwrap();
         let dir = LogDir::open(temp.path(), LogDirOptions::new(1), &|_| config.log(), &|_| {}).unwrap();
-        let flusher = testing::flusher(Arc::new(dir), Arc::new(Clock::new()));
+        let handle = testing::dir_handle(Arc::new(dir), Arc::new(Clock::new()));
         let make = |index| {
-            let log = flusher.dir().create("t", Uuid::from_u128(7), index, config.shared_log()).unwrap();
-            Partition::new("t".into(), Uuid::from_u128(7), index, log, config.clone(), flusher.clone(), Arc::default())
+            let log = handle.dir().create("t", Uuid::from_u128(7), index, config.shared_log()).unwrap();
+            Partition::new("t".into(), Uuid::from_u128(7), index, log, config.clone(), handle.clone(), Arc::default())
         };
         let partitions: Vec<_> = (0..count).map(make).collect();
         for _ in 0..5 {
@@ -133,7 +133,7 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
                 partition.ask_for_sync();
             }
         }
-        flusher.stop();
+        handle.stop();
         for partition in &partitions {
             assert_eq!((partition.log().durable_offset(), partition.log().log_end_offset()), (5, 5));
         }
@@ -143,11 +143,11 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
 #[tokio::test]
 async fn consumers_read_from_the_disk_explains_a_slow_commit_and_a_followers_does_not() {
     let dir = tempfile::tempdir().unwrap();
-    let flusher = partition_with(dir.path(), &[]).flusher();
+    let handle = partition_with(dir.path(), &[]).dir_handle();
     for (reader, is_overloaded) in [(Reader::Replica, false), (Reader::Consumer, true)] {
-        flusher.commit_syncs.lock().begin(Duration::ZERO);
-        flusher.commit_syncs.lock().end(Duration::ZERO, Some(Duration::from_millis(300)));
-        Permits::new(Some(flusher.clone())).run(reader, || {}).await;
-        assert_eq!(flusher.sample(Duration::ZERO, || false).is_overloaded, is_overloaded);
+        handle.health.commit_syncs.lock().begin(Duration::ZERO);
+        handle.health.commit_syncs.lock().end(Duration::ZERO, Some(Duration::from_millis(300)));
+        Permits::new(Some(handle.clone())).run(reader, || {}).await;
+        assert_eq!(handle.health.sample(Duration::ZERO, || false).is_overloaded, is_overloaded);
     }
 }

@@ -9,7 +9,7 @@ use jackdaw_storage::{Appended, LogConfig, LogDir, LogDirOptions, Origin, Ticket
 use uuid::Uuid;
 
 use super::*;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::partition::Records;
 use crate::partition::{BrokerView, Brokers};
 use crate::testing;
@@ -17,14 +17,14 @@ use crate::testing;
 /// Broker 1, with a replica of `t-0`. Brokers 1 to 3 are active, with the broker epochs 10, 20 and 30.
 struct Here {
     _temp: tempfile::TempDir,
-    flusher: Arc<Flusher>,
+    handle: Arc<DirHandle>,
     partition: Arc<Partition>,
     view: Arc<View>,
 }
 
 impl Drop for Here {
     fn drop(&mut self) {
-        self.flusher.stop();
+        self.handle.stop();
     }
 }
 
@@ -38,15 +38,15 @@ fn here_with(settings: &Config, min_insync_replicas: i32) -> Here {
     let dir = Arc::new(LogDir::open(temp.path(), options, &|_| LogConfig::default(), &|_| {}).unwrap());
     let clock = Arc::new(Clock::new());
     let log = dir.create("t", Uuid::from_u128(7), 0, LogConfig::default()).unwrap();
-    let flusher = testing::flusher(dir, clock.clone());
+    let handle = testing::dir_handle(dir, clock.clone());
     let mut config: TopicConfig = Config::default().topic_defaults;
     config.min_insync_replicas = min_insync_replicas;
     let partition =
-        Partition::new("t".into(), Uuid::from_u128(7), 0, log, Arc::new(config), flusher.clone(), Arc::default());
+        Partition::new("t".into(), Uuid::from_u128(7), 0, log, Arc::new(config), handle.clone(), Arc::default());
     let view = View::new(settings, clock);
     let broker = |id: i32| (id, BrokerView { epoch: i64::from(id) * 10, is_active: true, rack: None });
     view.set_brokers((1..=3).map(broker).collect::<Brokers>());
-    Here { _temp: temp, flusher, partition, view }
+    Here { _temp: temp, handle, partition, view }
 }
 
 fn image(leader: i32, leader_epoch: i32, isr: &[i32]) -> PartitionImage {
@@ -108,7 +108,7 @@ async fn acks_all_is_answered_once_every_replica_in_sync_has_the_record_on_its_d
 async fn a_leader_syncs_for_acks_all_when_a_follower_is_sent_the_records() {
     // Stopping the flusher completes every sync that was requested.
     let synced = |here: &Here| {
-        here.flusher.stop();
+        here.handle.stop();
         here.partition.log().flushed_offset()
     };
     let waiting = |min_insync_replicas| {
@@ -175,7 +175,7 @@ async fn a_replica_that_is_deleted_follows_nobody_though_its_last_records_were_n
     let to_do = async || soon(here.view.role_tasks()).await.into_iter().map(|(_, task)| task).collect::<Vec<_>>();
     here.is(2, 3);
     assert_eq!(to_do().await, [RoleTask::Follow { leader: 2, epoch: 3 }]);
-    here.flusher.dir().detach(&[here.partition.log().clone()]).unwrap();
+    here.handle.dir().detach(&[here.partition.log().clone()]).unwrap();
     here.partition.gone(&here.view);
     assert_eq!(to_do().await, [RoleTask::Wait]);
 }
@@ -471,8 +471,8 @@ async fn what_was_appended_by_the_only_replica_is_not_committed_once_there_are_o
 #[test]
 fn a_transaction_that_begins_while_the_log_is_moved_may_write_to_the_new_one() {
     let (from, to) = (here(1), here(1));
-    to.flusher.dir().detach(&[to.partition.log().clone()]).unwrap();
-    let future = to.flusher.dir().begin_move(&from.partition.log()).unwrap();
+    to.handle.dir().detach(&[to.partition.log().clone()]).unwrap();
+    let future = to.handle.dir().begin_move(&from.partition.log()).unwrap();
     let mut builder = BatchBuilder::new(Codec::None).producer(7, 0, 0).transactional(true);
     builder.push(1, None, Some(b"v"), &[]);
     let batch = Batch::check(builder.build()).unwrap();
@@ -487,7 +487,7 @@ fn a_transaction_that_begins_while_the_log_is_moved_may_write_to_the_new_one() {
         begun.recv().unwrap();
         // Let the other thread run until it blocks on the old log, which the move has locked.
         (0..1000).for_each(|_| std::thread::yield_now());
-        from.partition.move_to(log.clone(), to.flusher.clone());
+        from.partition.move_to(log.clone(), to.handle.clone());
     });
     moved.unwrap();
     let ticket = asking.unwrap().join().unwrap().expect("it has to be confirmed");
@@ -510,9 +510,9 @@ async fn a_leader_that_was_deposed_raises_no_high_watermark_any_more() {
 #[test]
 fn a_log_that_is_moved_while_the_leader_changes_takes_nothing_of_the_last_one() {
     let (from, to) = (here(1), here(1));
-    to.flusher.dir().detach(&[to.partition.log().clone()]).unwrap();
+    to.handle.dir().detach(&[to.partition.log().clone()]).unwrap();
     from.is(2, 3);
-    let future = to.flusher.dir().begin_move(&from.partition.log()).unwrap();
+    let future = to.handle.dir().begin_move(&from.partition.log()).unwrap();
     let (begins, begun) = std::sync::mpsc::channel();
     let mut changing = None;
     let moved = future.take_over(|log| {
@@ -524,7 +524,7 @@ fn a_log_that_is_moved_while_the_leader_changes_takes_nothing_of_the_last_one() 
         begun.recv().unwrap();
         // Let the other thread run until it blocks on the old log, which the move has locked.
         (0..1000).for_each(|_| std::thread::yield_now());
-        from.partition.move_to(log.clone(), to.flusher.clone());
+        from.partition.move_to(log.clone(), to.handle.clone());
     });
     moved.unwrap();
     assert_eq!(changing.unwrap().join().unwrap(), RoleTask::Follow { leader: 3, epoch: 4 });
@@ -538,13 +538,13 @@ fn a_log_that_is_moved_while_the_leader_changes_takes_nothing_of_the_last_one() 
 #[test]
 fn a_log_that_is_moved_while_its_leader_begins_the_next_epoch_rejects_appends_in_the_last_one() {
     let (from, to) = (here(1), here(1));
-    to.flusher.dir().detach(&[to.partition.log().clone()]).unwrap();
+    to.handle.dir().detach(&[to.partition.log().clone()]).unwrap();
     from.is(1, 3);
-    let future = to.flusher.dir().begin_move(&from.partition.log()).unwrap();
+    let future = to.handle.dir().begin_move(&from.partition.log()).unwrap();
     let moved = future.take_over(|log| {
         // The old log's append lock is held, and the new log has already copied the lowest leader epoch that the old log accepts.
         assert!(from.partition.try_update_role(&from.view, &image(1, 4, &[1, 2, 3])));
-        from.partition.move_to(log.clone(), to.flusher.clone());
+        from.partition.move_to(log.clone(), to.handle.clone());
     });
     moved.unwrap();
     assert!(from.partition.log().is_fenced(3));

@@ -40,7 +40,7 @@ async fn a_replica_that_was_taken_away_and_given_back_is_followed_though_the_rou
         let Followed { partition, epoch, .. } = &old;
         let (log, config) = (partition.log().clone(), partition.topic_config());
         let partition =
-            Partition::new(partition.topic().clone(), key.0, 0, log, config, partition.flusher(), Arc::default());
+            Partition::new(partition.topic().clone(), key.0, 0, log, config, partition.dir_handle(), Arc::default());
         Followed { partition, epoch: *epoch, turn: FetcherToken::default(), last_failure: LastLoggedFailure::default() }
     };
     assigned.put(key, new.clone());
@@ -230,7 +230,7 @@ fn fail_disk(broker: &TestBroker) -> Arc<jackdaw_storage::LogDir> {
     let data = broker.data_dir();
     let removed = std::process::Command::new("mv").args([&data, &data.with_extension("gone")]).status();
     assert!(removed.unwrap().success());
-    let dir = broker.broker().flushers()[0].dir();
+    let dir = broker.broker().dir_handles()[0].dir();
     dir.check_place();
     dir.clone()
 }
@@ -288,7 +288,7 @@ async fn the_log_tells_of_no_replica_that_catches_up_with_another_leader_by_now(
 async fn a_replica_in_sync_that_has_no_room_for_what_the_leader_sends_tells_the_controller() {
     let (broker, key, own) = broker_with(&[]).await;
     let (_disk, partition) = on_full_disk(&own.partition);
-    let flusher = partition.flusher();
+    let handle = partition.dir_handle();
     let followed = Followed {
         epoch: partition.leader_epoch(),
         partition,
@@ -297,7 +297,7 @@ async fn a_replica_in_sync_that_has_no_room_for_what_the_leader_sends_tells_the_
     };
     fetcher_of(&broker, [(key, followed)]).take(one_record(key.0)).await;
     assert_eq!(broker.broker().topics.view().full_partitions(|_, _| true), [key]);
-    flusher.stop();
+    handle.stop();
 }
 
 #[tokio::test(flavor = "multi_thread")]

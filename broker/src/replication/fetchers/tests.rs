@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
 use super::*;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::testing::{TestBroker, until};
 use crate::topics::absolute;
 
@@ -68,8 +68,8 @@ async fn each_log_directory_has_its_own_fetcher_also_after_a_replica_moves() {
         fetchers.assign(topics.partition("t", index).unwrap(), RoleTask::Follow { leader: 2, epoch: 0 });
     }
     let sizes = |fetchers: &Fetchers| {
-        let size = |flusher: &Arc<Flusher>| {
-            fetchers.by_place.get(&(2, Arc::as_ptr(flusher).addr(), 0, Traffic::InSync)).map(|fetcher| fetcher.len())
+        let size = |handle: &Arc<DirHandle>| {
+            fetchers.by_place.get(&(2, Arc::as_ptr(handle).addr(), 0, Traffic::InSync)).map(|fetcher| fetcher.len())
         };
         topics.dirs().iter().map(size).collect::<Vec<_>>()
     };
@@ -77,7 +77,7 @@ async fn each_log_directory_has_its_own_fetcher_also_after_a_replica_moves() {
 
     let (moved, to) = (topics.partitions_in(0).remove(0), &topics.dirs()[1]);
     topics.move_partition("t", moved.index(), absolute(to.dir().path()).to_str().unwrap()).unwrap();
-    until("the move ends", || Arc::ptr_eq(&moved.flusher(), to)).await;
+    until("the move ends", || Arc::ptr_eq(&moved.dir_handle(), to)).await;
     let (key, cause) = tokio::time::timeout(Duration::from_secs(20), fetchers.moved.recv()).await.unwrap().unwrap();
     fetchers.relocate(key, cause);
     assert_eq!(sizes(&fetchers), [Some(7), Some(9)]);

@@ -5,9 +5,9 @@ use crate::testing::TestBroker;
 async fn a_checkpoint_is_due_as_often_as_is_set() {
     for (every, is_due) in [("1", true), ("3600000", false)] {
         let test = TestBroker::start(&[("replica.high.watermark.checkpoint.interval.ms", every)]).await;
-        let (flusher, busy) = (test.broker().flushers()[0].clone(), Arc::default());
+        let (handle, busy) = (test.broker().dir_handles()[0].clone(), Arc::default());
         let mut upkeep =
-            Upkeep { flusher, busy, purging: Arc::default(), checkpointed: Duration::ZERO, swept: Duration::ZERO };
+            Upkeep { handle, busy, purging: Arc::default(), checkpointed: Duration::ZERO, swept: Duration::ZERO };
         upkeep.tick(test.broker());
         assert_eq!(upkeep.checkpointed > Duration::ZERO, is_due, "every {every} ms");
     }

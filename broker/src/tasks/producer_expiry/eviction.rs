@@ -65,7 +65,7 @@ pub(super) async fn run(broker: &Arc<Broker>) {
         if !last.as_ref().is_some_and(is_current) {
             let scanned = broker.clone();
             // After an unfinished scan, the next round scans again.
-            last = disk_round::run(broker.flushers(), move || scan(&scanned, limit, is_starting)).await;
+            last = disk_round::run(broker.dir_handles(), move || scan(&scanned, limit, is_starting)).await;
         }
         broker.pause(limits::CONNECTION_CHECK).await;
     }
@@ -73,8 +73,8 @@ pub(super) async fn run(broker: &Arc<Broker>) {
 
 fn scan(broker: &Broker, limit: usize, is_starting: bool) -> Scan {
     let (added, admitted) = (Log::producers_added(), broker.new_producers.admitted());
-    let online = broker.flushers().iter().filter(|flusher| flusher.is_available());
-    let logs: Vec<_> = online.flat_map(|flusher| flusher.dir().logs()).collect();
+    let online = broker.dir_handles().iter().filter(|handle| handle.is_available());
+    let logs: Vec<_> = online.flat_map(|handle| handle.dir().logs()).collect();
     let (led, copied): (Vec<&Log>, Vec<&Log>) =
         logs.iter().map(|log| &**log).partition(|log| accepts_writes(broker, log));
     let usage = enforce(&led, &copied, limit, broker.clock.now_ms(), is_starting);

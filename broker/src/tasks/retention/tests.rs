@@ -59,7 +59,7 @@ async fn retention_and_producer_expiry_continue_while_another_directory_hangs() 
     hang.begin(Operation::Create, "stuck-0/00000000000000000001");
     test.append("stuck", &[1]);
     let topics = &test.broker().topics;
-    until("the directory hangs", || topics.dirs()[0].is_hung() && topics.dirs()[1].is_available()).await;
+    until("the directory hangs", || topics.dirs()[0].health.is_hung() && topics.dirs()[1].is_available()).await;
 
     test.create("healthy", 1, &[("retention.ms", "1000")]);
     let healthy = topics.find("healthy", 0).unwrap();

@@ -15,14 +15,14 @@ async fn a_new_leader_that_lost_its_log_start_offset_serves_nothing_until_it_has
     let (temp, clock, id) = (tempfile::tempdir().unwrap(), Arc::new(Clock::new()), Uuid::from_u128(7));
     let dir = Arc::new(LogDir::open(temp.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {}).unwrap());
     let log = dir.create("t", id, 0, LogConfig::default()).unwrap();
-    let flusher = testing::flusher(dir, clock.clone());
+    let handle = testing::dir_handle(dir, clock.clone());
     let partition = Partition::new(
         "t".into(),
         id,
         0,
         log,
         Arc::new(Config::default().topic_defaults),
-        flusher.clone(),
+        handle.clone(),
         Arc::default(),
     );
     let view = View::new(&Config { node_id: 1, ..Config::default() }, clock);
@@ -42,7 +42,7 @@ async fn a_new_leader_that_lost_its_log_start_offset_serves_nothing_until_it_has
     while partition.check_replica(1).is_err() {
         replica.run_step(&view, &replica.next_step().unwrap(), None, 1).unwrap();
     }
-    flusher.stop();
+    handle.stop();
     assert!(partition.is_leader());
     assert_eq!((partition.log().log_start_offset(), partition.log().log_end_offset()), (5, 8));
 }

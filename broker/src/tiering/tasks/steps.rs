@@ -33,7 +33,7 @@ struct Steps {
 
 /// Runs until its task is dropped.
 pub(crate) async fn run(broker: Arc<Broker>) {
-    let threads = broker.flushers().iter().map(|_| Semaphore::new(THREADS_MAX)).collect();
+    let threads = broker.dir_handles().iter().map(|_| Semaphore::new(THREADS_MAX)).collect();
     let steps = Arc::new(Steps { broker, downloads: Semaphore::new(DOWNLOADS_MAX), threads });
     let mut tasks = JoinSet::new();
     loop {
@@ -128,8 +128,8 @@ impl Steps {
         partition: &Arc<Partition>,
         work: impl FnOnce(&Arc<Partition>) -> T + Send + 'static,
     ) -> Option<T> {
-        let flusher = partition.flusher();
-        let dir = self.broker.flushers().iter().position(|dir| Arc::ptr_eq(dir, &flusher))?;
+        let handle = partition.dir_handle();
+        let dir = self.broker.dir_handles().iter().position(|dir| Arc::ptr_eq(dir, &handle))?;
         let (_permit, partition) = (self.threads[dir].acquire().await, partition.clone());
         spawn::blocking(move || work(&partition)).await.ok()
     }

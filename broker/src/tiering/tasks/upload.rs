@@ -62,7 +62,7 @@ pub(crate) async fn run(broker: Arc<Broker>, tiering: Arc<Tiering>) {
         slots = slots.max(wanted) - shared.slots.forget_permits(slots.saturating_sub(wanted));
 
         let scanned = broker.clone();
-        let pending = disk_round::run(broker.flushers(), move || scan(&scanned)).await.unwrap_or_default();
+        let pending = disk_round::run(broker.dir_handles(), move || scan(&scanned)).await.unwrap_or_default();
         for (topic, index, lag_bytes) in pending {
             if shared.tiering.progress.add(topic, index, lag_bytes, broker.clock.now_ms()) {
                 tasks.spawn(spawn::job(PartitionUploader::new(shared.clone(), topic, index).run()));
@@ -79,7 +79,7 @@ fn scan(broker: &Broker) -> Vec<(Uuid, i32, u64)> {
     let topics = registry.image.tiered.topics().filter_map(|id| registry.topic_by_id(id));
     // Before segments roll, which forgets the time of their first append.
     topics.flat_map(|topic| topic.partitions()).for_each(|partition| date_untiered(partition));
-    let dirs = broker.flushers().iter().filter(|flusher| flusher.is_available()).map(|flusher| flusher.dir());
+    let dirs = broker.dir_handles().iter().filter(|handle| handle.is_available()).map(|handle| handle.dir());
     let pending = dirs.flat_map(|dir| dir.upload_candidates(now_ms)).filter_map(|log| {
         let partition = registry.topic(log.topic())?.partition(log.partition()).ok()?;
         if !partition.is_leader() || !partition.with_config(|config| config.remote.uploads()) {
@@ -97,7 +97,7 @@ fn date_untiered(partition: &Partition) {
     let next = log.tiering().map(|tiering| tiering.tiered_end.max(log.log_start_offset()));
     let next = next.filter(|next| partition.is_leader() && *next < log.log_end_offset());
     let known = state.lock().untiered_since.map(|(offset, _)| offset);
-    if known != next && log.flusher().is_available() {
+    if known != next && log.dir_handle().is_available() {
         // After an error, the earlier time stays until the next round.
         let Ok(since_ms) = next.map_or(Ok(None), |next| log.segment_written_ms(next)) else { return };
         state.lock().untiered_since = next.zip(since_ms);

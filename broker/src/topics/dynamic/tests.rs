@@ -22,9 +22,9 @@ fn open(dir: &Path, overrides: &[(&str, &str)]) -> Result<(Arc<Topics>, Arc<ArcS
     let clock = Arc::new(Clock::new());
     let log = config.load().topic_defaults.log();
     let logs = LogDir::open(dir, LogDirOptions::new(1), &|_| log.clone(), &|_| {}).unwrap();
-    let flusher = testing::flusher(Arc::new(logs), clock.clone());
-    let quorum = MetadataQuorum::alone(1, &dir.join("quorum"), flusher.dir().cluster_id())?;
-    let topics = testing::open_topics(Arc::new(quorum), vec![flusher], config.clone(), clock)?;
+    let handle = testing::dir_handle(Arc::new(logs), clock.clone());
+    let quorum = MetadataQuorum::alone(1, &dir.join("quorum"), handle.dir().cluster_id())?;
+    let topics = testing::open_topics(Arc::new(quorum), vec![handle], config.clone(), clock)?;
     if let Err(error) = topics.host(None) {
         close(topics);
         return Err(error);
@@ -34,9 +34,9 @@ fn open(dir: &Path, overrides: &[(&str, &str)]) -> Result<(Arc<Topics>, Arc<ArcS
 
 fn close(topics: Arc<Topics>) {
     topics.stop();
-    let flusher = topics.dirs()[0].clone();
-    flusher.stop();
-    flusher.dir().close().unwrap();
+    let handle = topics.dirs()[0].clone();
+    handle.stop();
+    handle.dir().close().unwrap();
 }
 
 fn one(name: &str, value: &str) -> Configs {

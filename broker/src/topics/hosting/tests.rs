@@ -117,9 +117,9 @@ fn no_empty_log_replaces_a_missing_one_while_the_former_life_of_the_broker_may_s
     let (root, clock) = (tempfile::tempdir().unwrap(), Arc::new(Clock::new()));
     let dir = LogDir::open(root.path(), LogDirOptions::new(1), &|_| LogConfig::default(), &|_| {}).unwrap();
     let quorum = Arc::new(MetadataQuorum::alone(1, &root.path().join("quorum"), dir.cluster_id()).unwrap());
-    let flusher = testing::flusher(Arc::new(dir), clock.clone());
+    let handle = testing::dir_handle(Arc::new(dir), clock.clone());
     let config = Arc::new(ArcSwap::from_pointee(with_dirs(root.path())));
-    let topics = testing::open_topics(quorum, vec![flusher.clone()], config, clock).unwrap();
+    let topics = testing::open_topics(quorum, vec![handle.clone()], config, clock).unwrap();
     topics.quorum().wait_alone().unwrap();
     let commit = |records: &[Record]| topics.change(|_| (records.to_vec(), ())).unwrap();
     let led_by = |leader, id, epoch| {
@@ -141,7 +141,7 @@ fn no_empty_log_replaces_a_missing_one_while_the_former_life_of_the_broker_may_s
     assert!(topics.partition("joined", 0).is_none(), "it leads with an empty log");
     assert!(topics.partition("behind", 0).is_some(), "broker 2 has everything");
     topics.stop();
-    flusher.stop();
+    handle.stop();
 }
 
 fn append(log: &Log, leader_epoch: i32) {
@@ -166,7 +166,7 @@ fn of_two_logs_of_a_partition_the_one_of_the_later_leader_epoch_is_kept_though_t
         let dir = LogDir::open(&path, options, &|_| LogConfig::default(), &|_| {}).unwrap();
         let log = dir.create("t", id, 0, LogConfig::default()).unwrap();
         epochs.iter().for_each(|epoch| append(&log, *epoch));
-        testing::flusher(Arc::new(dir), Arc::new(Clock::new()))
+        testing::dir_handle(Arc::new(dir), Arc::new(Clock::new()))
     };
     // The disk that was away ends with records that nobody else has taken.
     let dirs = [open("away", &[5, 5, 5]), open("here", &[5, 6])];
@@ -174,8 +174,8 @@ fn of_two_logs_of_a_partition_the_one_of_the_later_leader_epoch_is_kept_though_t
     let (name, assignments) = ("t".to_owned(), vec![vec![1]]);
     catalog.apply(&Record::TopicCreated { name, id, assignments, configs: Default::default() }).unwrap();
     FoundLogs::scan(&dirs).set_strays_aside(catalog.image(), &Config::default(), &dirs);
-    assert_eq!(dirs.each_ref().map(|flusher| flusher.dir().logs().len()), [0, 1]);
-    dirs.iter().for_each(|flusher| flusher.stop());
+    assert_eq!(dirs.each_ref().map(|handle| handle.dir().logs().len()), [0, 1]);
+    dirs.iter().for_each(|handle| handle.stop());
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn a_damaged_log_of_a_partition_gives_way_to_one_that_lacks_records_only_where_o
         let mut bytes = std::fs::read(&file).unwrap();
         bytes[8] = 0x7f; // the length of the first batch
         std::fs::write(&file, bytes).unwrap();
-        let dirs = ["here", "away"].map(|name| testing::flusher(Arc::new(open(name)), Arc::new(Clock::new())));
+        let dirs = ["here", "away"].map(|name| testing::dir_handle(Arc::new(open(name)), Arc::new(Clock::new())));
         assert!(dirs[0].dir().logs()[0].quarantine().is_some());
         let mut catalog = Catalog::default();
         let [registered, unfenced] = registered(1, registration(1, 1));
@@ -211,7 +211,7 @@ fn a_damaged_log_of_a_partition_gives_way_to_one_that_lacks_records_only_where_o
         let state = PartitionState { replicas, isr, leader: in_sync, partition_epoch: 1, ..PartitionState::default() };
         catalog.apply(&Record::PartitionChanged { id, partition: 0, state }).unwrap();
         FoundLogs::scan(&dirs).set_strays_aside(catalog.image(), &Config::default(), &dirs);
-        assert_eq!(dirs.each_ref().map(|flusher| flusher.dir().logs().len()), kept);
-        dirs.iter().for_each(|flusher| flusher.stop());
+        assert_eq!(dirs.each_ref().map(|handle| handle.dir().logs().len()), kept);
+        dirs.iter().for_each(|handle| handle.stop());
     }
 }

@@ -48,14 +48,14 @@ fn open(config: &Config, clock: &Arc<Clock>) -> Result<Opened, DirsError> {
 fn log_directories_are_opened_and_closed_in_parallel() {
     let (root, clock) = (tempfile::tempdir().unwrap(), Arc::new(Clock::new()));
     let config = config(&[("log.dirs", format!("{0}/c,{0}/a,{0}/b", root.path().display()).as_str())]);
-    close(&open(&config, &clock).unwrap().flushers);
+    close(&open(&config, &clock).unwrap().dir_handles);
     let rendezvous = Arc::new(Rendezvous::default());
     inject(root.path(), rendezvous.clone());
-    let Opened { flushers, cluster_id, .. } = open(&config, &clock).unwrap();
+    let Opened { dir_handles, cluster_id, .. } = open(&config, &clock).unwrap();
     assert_eq!(*rendezvous.arrivals.lock(), 3);
-    assert_eq!(flushers.iter().map(|flusher| flusher.dir().path()).collect::<Vec<_>>(), config.log_dirs);
-    assert!(flushers.iter().all(|flusher| flusher.dir().cluster_id() == cluster_id));
-    close(&flushers);
+    assert_eq!(dir_handles.iter().map(|handle| handle.dir().path()).collect::<Vec<_>>(), config.log_dirs);
+    assert!(dir_handles.iter().all(|handle| handle.dir().cluster_id() == cluster_id));
+    close(&dir_handles);
     assert_eq!(*rendezvous.arrivals.lock(), 6);
 }
 

@@ -52,7 +52,7 @@ impl Node {
         let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
         let dirs = [("a", slow), ("b", LogDirOptions::new(1))].map(|(name, options)| {
             let dir = LogDir::open(&root.path().join(name), options, &|_| log.clone(), &|_| {}).unwrap();
-            testing::flusher(Arc::new(dir), clock.clone())
+            testing::dir_handle(Arc::new(dir), clock.clone())
         });
         let quorum = MetadataQuorum::alone(1, &root.path().join("quorum"), dirs[0].dir().cluster_id()).unwrap();
         let shared = Arc::new(ArcSwap::new(config.clone()));
@@ -97,7 +97,7 @@ impl Node {
 
     /// The topic ids of all logs on disk, after checking the directory loads against them.
     fn logs(&self) -> Vec<Uuid> {
-        let logs: Vec<_> = self.topics.dirs().iter().map(|flusher| flusher.dir().logs()).collect();
+        let logs: Vec<_> = self.topics.dirs().iter().map(|handle| handle.dir().logs()).collect();
         assert_eq!(self.topics.hosting.queues.lock().loads, logs.iter().map(Vec::len).collect::<Vec<_>>());
         logs.iter().flatten().map(|log| log.topic_id()).collect()
     }
@@ -107,7 +107,7 @@ impl Drop for Node {
     fn drop(&mut self) {
         self.resume = None;
         self.topics.stop();
-        self.topics.dirs().iter().for_each(|flusher| flusher.stop());
+        self.topics.dirs().iter().for_each(|handle| handle.stop());
     }
 }
 

@@ -39,20 +39,20 @@ fn two_dirs(root: &Path, (name, value): (&str, &str)) -> Config {
 }
 
 /// Hosts the topic `t` with one record in the first of two log directories.
-fn host_one_record(root: &Path, [a, b]: [LogDirOptions; 2]) -> (Arc<Topics>, [Arc<Flusher>; 2]) {
+fn host_one_record(root: &Path, [a, b]: [LogDirOptions; 2]) -> (Arc<Topics>, [Arc<DirHandle>; 2]) {
     let config = Config::load(&ConfigSources::default()).unwrap().config;
     let (clock, log) = (Arc::new(Clock::new()), config.topic_defaults.log());
-    let flushers = [("a", a), ("b", b)].map(|(name, options)| {
+    let dir_handles = [("a", a), ("b", b)].map(|(name, options)| {
         let dir = LogDir::open(&root.join(name), options, &|_| log.clone(), &|_| {}).unwrap();
-        testing::flusher(Arc::new(dir), clock.clone())
+        testing::dir_handle(Arc::new(dir), clock.clone())
     });
-    let quorum = MetadataQuorum::alone(1, &root.join("quorum"), flushers[0].dir().cluster_id()).unwrap();
+    let quorum = MetadataQuorum::alone(1, &root.join("quorum"), dir_handles[0].dir().cluster_id()).unwrap();
     let config = Arc::new(ArcSwap::from_pointee(config));
-    let topics = testing::open_topics(Arc::new(quorum), flushers.to_vec(), config, clock).unwrap();
+    let topics = testing::open_topics(Arc::new(quorum), dir_handles.to_vec(), config, clock).unwrap();
     topics.host(None).unwrap();
     topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     append(&topics.partition("t", 0).unwrap());
-    (topics, flushers)
+    (topics, dir_handles)
 }
 
 fn await_end_of_moves(topics: &Topics) {
@@ -67,16 +67,16 @@ fn await_end_of_moves(topics: &Topics) {
 fn stop(topics: &Topics) {
     topics.stop_moves();
     topics.stop();
-    topics.dirs().iter().for_each(|flusher| flusher.stop());
+    topics.dirs().iter().for_each(|handle| handle.stop());
 }
 
-fn path(flusher: &Flusher) -> String {
-    absolute(flusher.dir().path()).to_str().unwrap().to_owned()
+fn path(handle: &DirHandle) -> String {
+    absolute(handle.dir().path()).to_str().unwrap().to_owned()
 }
 
-async fn is_moved(partition: &Partition, to: &Arc<Flusher>) {
+async fn is_moved(partition: &Partition, to: &Arc<DirHandle>) {
     let moved = async {
-        while !Arc::ptr_eq(&partition.flusher(), to) {
+        while !Arc::ptr_eq(&partition.dir_handle(), to) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
@@ -92,7 +92,7 @@ async fn a_move_begins_again_when_the_log_is_cut_where_it_parts_from_its_leaders
     topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     let partition = topics.partition("t", 0).unwrap();
     (0..20).for_each(|_| append(&partition));
-    let from = partition.flusher();
+    let from = partition.dir_handle();
     let to = topics.dirs().iter().find(|dir| !Arc::ptr_eq(dir, &from)).unwrap();
     topics.move_partition("t", 0, &path(to)).unwrap();
     let log = partition.log().clone();
@@ -110,7 +110,7 @@ async fn what_a_moved_partition_left_behind_is_not_in_the_way_of_the_next_topic_
     let create = || topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     let first = create();
     let partition = topics.partition("t", 0).unwrap();
-    let from = partition.flusher();
+    let from = partition.dir_handle();
     let to = topics.dirs().iter().find(|dir| !Arc::ptr_eq(dir, &from)).unwrap();
     topics.move_partition("t", 0, &path(to)).unwrap();
     is_moved(&partition, to).await;
@@ -118,7 +118,7 @@ async fn what_a_moved_partition_left_behind_is_not_in_the_way_of_the_next_topic_
     // The next one shall be where this one began.
     assert!(matches!(topics.move_partition("t", 0, &path(&from)), Err(MoveError::UnknownPartition)));
     create();
-    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &from));
+    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().dir_handle(), &from));
     running.stop().await;
 }
 
@@ -131,7 +131,7 @@ async fn a_log_that_moved_is_synced_as_flush_ms_says_though_nobody_writes_to_it_
     topics.create(&[CreateTopic::with_defaults("t")], false).remove(0).unwrap();
     let partition = topics.partition("t", 0).unwrap();
     append(&partition);
-    let from = partition.flusher();
+    let from = partition.dir_handle();
     let to = topics.dirs().iter().find(|dir| !Arc::ptr_eq(dir, &from)).unwrap();
     topics.move_partition("t", 0, &path(to)).unwrap();
     is_moved(&partition, to).await;
@@ -158,8 +158,8 @@ fn metadata_take_effect_while_a_slow_disk_takes_in_what_was_copied_of_a_moved_pa
         }
         Ok(())
     }));
-    let (topics, flushers) = host_one_record(temp.path(), [LogDirOptions::new(1), slow]);
-    topics.move_partition("t", 0, absolute(flushers[1].dir().path()).to_str().unwrap()).unwrap();
+    let (topics, dir_handles) = host_one_record(temp.path(), [LogDirOptions::new(1), slow]);
+    topics.move_partition("t", 0, absolute(dir_handles[1].dir().path()).to_str().unwrap()).unwrap();
     begun.recv_timeout(Duration::from_secs(20)).unwrap();
     let (creator, (made, is_made)) = (topics.clone(), mpsc::channel());
     let creating = std::thread::spawn(move || {
@@ -213,7 +213,7 @@ fn both_copies_are_recorded_before_one_takes_over_and_afterwards_the_one_in_use(
         topics.end_copy_id_requests(vec![(id, both)], true);
         await_end_of_moves(&topics);
         let partition = topics.partition("t", 0).unwrap();
-        assert_eq!(Arc::ptr_eq(&partition.flusher(), &from), fails);
+        assert_eq!(Arc::ptr_eq(&partition.dir_handle(), &from), fails);
         let in_use = partition.log().read_copy_id().unwrap();
         assert_eq!(Some(in_use), if fails { Some(both.id) } else { both.next });
         assert_eq!(next_request(&topics), (id, Copies::of(in_use)));
@@ -229,7 +229,7 @@ fn a_move_completes_under_a_controller_that_ignores_its_requests_and_repeats_the
     topics.move_partition("t", 0, &path(&to)).unwrap();
     topics.end_copy_id_requests(vec![next_request(&topics)], false);
     await_end_of_moves(&topics);
-    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &to));
+    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().dir_handle(), &to));
     let last = vec![next_request(&topics)];
     topics.end_copy_id_requests(last.clone(), false);
     assert!(!topics.awaits_copy_ids() && topics.copy_id_requests() == last);
@@ -250,6 +250,6 @@ fn a_move_takes_over_once_it_is_recorded_although_the_throttle_holds_the_next_co
     topics.move_partition("t", 0, &path(&to)).unwrap();
     topics.end_copy_id_requests(vec![next_request(&topics)], true);
     await_end_of_moves(&topics);
-    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().flusher(), &to));
+    assert!(Arc::ptr_eq(&topics.partition("t", 0).unwrap().dir_handle(), &to));
     stop(&topics);
 }

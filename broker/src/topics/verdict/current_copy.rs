@@ -88,10 +88,10 @@ impl Hosting {
 
     /// Makes the ids durable that [`Hosting::check_copy`] has written. Must precede their requests.
     pub(super) fn sync_new_ids(&self, found: &FoundLogs) {
-        for (index, flusher) in self.dirs.iter().enumerate() {
+        for (index, handle) in self.dirs.iter().enumerate() {
             let here = found.with_new_ids.iter().filter(|(dir, _)| *dir == index).map(|(_, log)| log.clone());
             // A full or failed directory reports itself.
-            drop(flusher.dir().flush_many(&Vec::from_iter(here)));
+            drop(handle.dir().flush_many(&Vec::from_iter(here)));
         }
     }
 

@@ -15,7 +15,7 @@ impl Hosting {
     /// Sets aside the logs of the topics that are soft-deleted, or that have returned under other names, and erases those of purged ones.
     pub(super) fn discard_deleted_logs(&self, image: &Image, found: &mut FoundLogs) {
         let purged: HashSet<_> = deleted_topics::purged(image).collect();
-        for (index, dir) in self.dirs.iter().map(|flusher| flusher.dir()).enumerate() {
+        for (index, dir) in self.dirs.iter().map(|handle| handle.dir()).enumerate() {
             let is_deleted = |log: &Log| {
                 let (id, partition) = (log.topic_id(), log.partition());
                 // A suspect, outdated or second copy becomes a stray, and so does one with a leader epoch of metadata that was lost.

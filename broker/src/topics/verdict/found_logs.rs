@@ -13,7 +13,7 @@ use jackdaw_storage::{Log, LogDir};
 use uuid::Uuid;
 
 use super::loss_report::PossibleLoss;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::partition::follower::{EndOfLog as _, divergence_reason, truncation_point};
 use crate::topics::store;
 
@@ -59,12 +59,12 @@ pub(in crate::topics) struct FoundLogs {
 }
 
 impl FoundLogs {
-    pub(in crate::topics) fn scan(dirs: &[Arc<Flusher>]) -> FoundLogs {
+    pub(in crate::topics) fn scan(dirs: &[Arc<DirHandle>]) -> FoundLogs {
         let mut logs = Vec::new();
-        for (dir, flusher) in dirs.iter().enumerate() {
-            let here = flusher.dir().logs().into_iter().filter(|log| !store::is_metadata(log));
-            let has_gained = flusher.dir().has_gained_logs();
-            let is_gained = |log: &Log| has_gained && may_be_copied(flusher.dir(), log);
+        for (dir, handle) in dirs.iter().enumerate() {
+            let here = handle.dir().logs().into_iter().filter(|log| !store::is_metadata(log));
+            let has_gained = handle.dir().has_gained_logs();
+            let is_gained = |log: &Log| has_gained && may_be_copied(handle.dir(), log);
             logs.extend(here.map(|log| Found { dir, is_gained: is_gained(&log), log, is_settled: false }));
         }
         // Stable: of two under one name, that of the earlier directory comes first.
@@ -144,7 +144,7 @@ impl FoundLogs {
 
     /// Takes out what no partition of `image` accounts for, and a second copy of what one does. Before any log is made:
     /// a stray may stand in its place.
-    pub(in crate::topics) fn set_strays_aside(&mut self, image: &Image, config: &Config, dirs: &[Arc<Flusher>]) {
+    pub(in crate::topics) fn set_strays_aside(&mut self, image: &Image, config: &Config, dirs: &[Arc<DirHandle>]) {
         let node_id = config.node_id;
         for logs in self.logs.chunk_by_mut(|one, other| one.name() == other.name()) {
             let (topic, partition) = logs[0].name();

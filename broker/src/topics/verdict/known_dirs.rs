@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use jackdaw_broker_core::metadata::image::Image;
 
 use super::found_logs::FoundLogs;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::topics::hosting::Hosting;
 use crate::topics::moves::absolute;
 
@@ -63,8 +63,8 @@ impl Hosting {
     }
 
     fn dirs_here(&self) -> Dirs {
-        let entry = |flusher: &Arc<Flusher>| {
-            let dir = flusher.dir();
+        let entry = |handle: &Arc<DirHandle>| {
+            let dir = handle.dir();
             (dir.directory_id().to_string(), absolute(dir.path()).display().to_string())
         };
         self.dirs.iter().map(entry).collect()

@@ -82,7 +82,7 @@ impl Topics {
         for topic in registry.topics() {
             // A directory that has failed or hangs may not have stored the end of its logs, and a corrupt log is no model for a copy.
             for partition in
-                topic.partitions().filter(|it| it.flusher().is_available() && it.log().quarantine().is_none())
+                topic.partitions().filter(|it| it.dir_handle().is_available() && it.log().quarantine().is_none())
             {
                 content.topics.entry(topic.id()).or_default().insert(partition.index(), Extent::of(&partition.log()));
             }

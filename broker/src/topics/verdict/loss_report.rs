@@ -11,7 +11,7 @@ use jackdaw_storage::LogDir;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 
 const RETENTION_MS: i64 = 7 * 24 * 3_600_000;
 /// Stands for the partitions of a file that cannot be read.
@@ -51,7 +51,7 @@ impl LossReport {
     }
 
     /// Merges the stored reports of all directories with these new partitions, and stores the result in one directory. Blocks.
-    pub(crate) fn add(&self, dirs: &[Arc<Flusher>], partitions: Vec<PossibleLoss>, now_ms: i64) {
+    pub(crate) fn add(&self, dirs: &[Arc<DirHandle>], partitions: Vec<PossibleLoss>, now_ms: i64) {
         let State { content, home } = &mut *self.state.lock();
         if let Some((first, _)) = partitions.first() {
             tracing::error!(

@@ -21,7 +21,7 @@ impl Hosting {
         let mut by_dir = vec![Vec::new(); self.dirs.len()];
         for topic in image.topics() {
             for (index, partition) in (0..).zip(&topic.partitions) {
-                let has_stray = || self.dirs.iter().any(|flusher| flusher.dir().has_strays_of(topic.id, index));
+                let has_stray = || self.dirs.iter().any(|handle| handle.dir().has_strays_of(topic.id, index));
                 if !partition.replicas.contains(&self.node_id) || !has_stray() {
                     continue;
                 }
@@ -112,14 +112,14 @@ impl Hosting {
     }
 
     fn supersede_strays(&self, topic: &TopicImage, index: i32) -> Result<(), StorageError> {
-        let mut online = self.dirs.iter().map(|flusher| flusher.dir()).filter(|dir| dir.is_online());
+        let mut online = self.dirs.iter().map(|handle| handle.dir()).filter(|dir| dir.is_online());
         online.try_for_each(|dir| dir.supersede_strays(topic.id, index))
     }
 
     /// Fails if the partition has a stray, which could not be taken back.
     fn check_no_stray(&self, topic: &TopicImage, index: i32) -> Result<(), StorageError> {
-        for flusher in &self.dirs {
-            if let Some((reach, path)) = flusher.dir().strays_of(topic.id, index)?.pop() {
+        for handle in &self.dirs {
+            if let Some((reach, path)) = handle.dir().strays_of(topic.id, index)?.pop() {
                 return Err(StorageError::StrayExists {
                     path: path.into(),
                     stray_epoch: reach.leader_epoch.unwrap_or(-1),
@@ -132,7 +132,7 @@ impl Hosting {
 
     /// Metadata from before a reassignment names a broker that has discarded its replica since.
     fn log_reassigned_copies(&self, topic: &TopicImage, index: i32) {
-        for dir in self.dirs.iter().map(|flusher| flusher.dir()) {
+        for dir in self.dirs.iter().map(|handle| handle.dir()) {
             for kept in dir.discarded() {
                 let Entry { topic_id, partition, reason, .. } = kept.entry;
                 if (topic_id, partition, reason) == (topic.id, index, Reason::Reassigned) && kept.entry.has_records() {

@@ -40,7 +40,7 @@ impl Topics {
                 topic.replicas.withheld().filter(|(index, _)| !self.hosting.awaits_disk(&topic.image, *index));
             suspects.extend(reported.map(|(index, _)| (topic.id(), index as i32)));
         }
-        if self.dirs().iter().any(|flusher| flusher.dir().has_quarantined_logs()) {
+        if self.dirs().iter().any(|handle| handle.dir().has_quarantined_logs()) {
             for topic in registry.topics() {
                 let is_replaceable = |open: &&Arc<Partition>| {
                     let partition = &topic.image.partitions[open.index() as usize];
@@ -79,7 +79,7 @@ impl Hosting {
 
     /// Whether a log that was not found is known to have existed. Otherwise a crash or a restore may have come before its creation.
     pub(super) fn has_lost_log(&self, topic: &str, partition: i32) -> bool {
-        self.dirs.iter().any(|flusher| flusher.dir().has_lost_log(topic, partition))
+        self.dirs.iter().any(|handle| handle.dir().has_lost_log(topic, partition))
     }
 
     pub(super) fn report_losses(&self, partitions: Vec<PossibleLoss>) {

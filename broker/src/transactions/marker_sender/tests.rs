@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 use super::*;
 use crate::coordinator::verification_state::PendingWrite;
-use crate::partition::Flusher;
+use crate::partition::DirHandle;
 use crate::partition::Records;
 use crate::testing::TestBroker;
 use crate::transactions::verification;
@@ -121,8 +121,8 @@ async fn an_outdated_marker_task_does_not_end_the_next_transaction_of_the_same_e
 }
 
 /// Calls `run` while all slots for requests that wait for the log directory are occupied.
-fn with_all_waiters_busy(flusher: &Flusher, run: &mut dyn FnMut() -> bool) -> bool {
-    let result = flusher.queue().try_wait(|| with_all_waiters_busy(flusher, run));
+fn with_all_waiters_busy(handle: &DirHandle, run: &mut dyn FnMut() -> bool) -> bool {
+    let result = handle.queue().try_wait(|| with_all_waiters_busy(handle, run));
     result.unwrap_or_else(run)
 }
 
@@ -141,7 +141,7 @@ async fn markers_are_not_abandoned_while_the_coordinators_disk_is_slow() {
     let mut task = pin!(send_markers(transactions.shards.clone(), broker.clone(), decided));
     let has_returned = {
         let _appending = cell.ready().unwrap();
-        with_all_waiters_busy(&cell.partition.flusher(), &mut || task.as_mut().now_or_never().is_some())
+        with_all_waiters_busy(&cell.partition.dir_handle(), &mut || task.as_mut().now_or_never().is_some())
     };
     assert!(!has_returned);
     task.await;

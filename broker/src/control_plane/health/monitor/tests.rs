@@ -46,7 +46,7 @@ async fn a_hung_write_moves_leadership_except_of_the_last_replica_and_its_direct
     topics.change(|_| (vec![created("t", vec![vec![1], vec![1], vec![1, 2]])], ())).unwrap();
     until("the logs exist", || (0..3).all(|index| topics.find("t", index).is_ok())).await;
     let last_replica = topics.find("t", 0).unwrap();
-    let dir = last_replica.flusher();
+    let dir = last_replica.dir_handle();
     hang.begin(Operation::Write, "t-0/00000000000000000000.log");
     let append = std::thread::spawn(move || {
         let mut results = Vec::new();
@@ -54,7 +54,7 @@ async fn a_hung_write_moves_leadership_except_of_the_last_replica_and_its_direct
         results.remove(0)
     });
     until("the replicated partition has a new leader", || leader(&test, "t", 2) == 2).await;
-    assert!(dir.is_hung());
+    assert!(dir.health.is_hung());
     assert_eq!(leader(&test, "t", 0), 1);
 
     hang.resume();

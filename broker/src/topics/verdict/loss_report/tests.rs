@@ -6,7 +6,7 @@ use crate::testing::TestBroker;
 #[tokio::test(flavor = "multi_thread")]
 async fn reports_of_all_directories_are_merged_into_one_that_expires_after_the_latest_finding() {
     let (test, _) = TestBroker::with_two_dirs(&[]).await;
-    let (dirs, report) = (test.broker().flushers(), LossReport::default());
+    let (dirs, report) = (test.broker().dir_handles(), LossReport::default());
     let has_file = || dirs.iter().map(|it| it.dir().read_loss_report().unwrap().is_some()).collect::<Vec<_>>();
     LossReport::default().add(&dirs[..1], vec![("a-0".to_owned(), 7)], 1_000);
     dirs[1].dir().write_loss_report(Some(b"{ corrupt")).unwrap();

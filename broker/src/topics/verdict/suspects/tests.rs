@@ -54,11 +54,11 @@ impl Node {
         tamper(root.path());
         let dir = open_dir(root.path());
         let quorum = Arc::new(MetadataQuorum::alone(1, &root.path().join("quorum"), dir.cluster_id()).unwrap());
-        let flusher = testing::flusher(Arc::new(dir), clock.clone());
+        let handle = testing::dir_handle(Arc::new(dir), clock.clone());
         let overrides = vec![("log.dirs".to_owned(), root.path().display().to_string())];
         let config = Config::load(&ConfigSources { overrides, ..ConfigSources::default() }).unwrap().config;
         let config = Arc::new(ArcSwap::from_pointee(config));
-        let node = Node { root, topics: testing::open_topics(quorum, vec![flusher], config, clock).unwrap() };
+        let node = Node { root, topics: testing::open_topics(quorum, vec![handle], config, clock).unwrap() };
         node.topics.quorum().wait_alone().unwrap();
         (1..=2).for_each(|broker| node.commit(&registered(broker, registration(broker, broker.into()))));
         node.commit(&[created(ID), state]);

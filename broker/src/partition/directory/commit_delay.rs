@@ -11,7 +11,7 @@ use jackdaw_broker_core::limits::SLOW_APPEND;
 const USUAL_RISE: Duration = Duration::from_micros(250);
 
 #[derive(Default)]
-pub(super) struct CommitSyncs {
+pub(in crate::partition) struct CommitSyncs {
     in_flight: usize,
     /// When the last sync ended, or when the first of the syncs in flight began.
     progressed_at: Duration,
@@ -27,7 +27,7 @@ pub(super) struct CommitSyncs {
 }
 
 impl CommitSyncs {
-    pub(super) fn begin(&mut self, now: Duration) {
+    pub(in crate::partition) fn begin(&mut self, now: Duration) {
         if self.in_flight == 0 {
             self.progressed_at = now;
         }
@@ -35,7 +35,7 @@ impl CommitSyncs {
     }
 
     /// `duration` is `None` if there was nothing to sync.
-    pub(super) fn end(&mut self, now: Duration, duration: Option<Duration>) {
+    pub(in crate::partition) fn end(&mut self, now: Duration, duration: Option<Duration>) {
         self.in_flight -= 1;
         if let Some(duration) = duration {
             (self.progressed_at, self.fastest) = (now, Some(self.fastest.map_or(duration, |it| it.min(duration))));
