@@ -1,7 +1,8 @@
-// cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S
+// cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S REFILL_MS
 //
 // Mounts IMAGE on FILE with FUSE, and responds to reads and writes at the pace of a cloud's block storage.
 // node_disks.py puts a loop device and ext4 on FILE, so the limits apply below the page cache, to every system call.
+// Unless REFILL_MS is 0, the disk gets its budget of bytes at that interval, and spends it at BURST_BYTES_PER_S.
 // It prints "ready", and exits when FILE is unmounted and closed.
 //
 // Like such storage, the disk has no volatile cache: writes have the latency, and a flush is free. IMAGE is never synced.
@@ -26,6 +27,7 @@
 #define OPERATION_BYTES (256 * 1024)
 #define QUEUE_DEPTH 1024
 #define SECOND_NS 1000000000LL
+#define BURST_BYTES_PER_S 1000000000LL
 
 struct operation {
     uint64_t id, offset;
@@ -34,7 +36,7 @@ struct operation {
 };
 
 static int fuse, image;
-static int64_t latency_ns, operations_per_s, bytes_per_s;
+static int64_t latency_ns, operations_per_s, bytes_per_s, refill_ns;
 static _Alignas(4096) char buffer[OPERATION_BYTES + 4096];
 
 // A ring, in the order of arrival, which is also the order of completion.
@@ -42,6 +44,8 @@ static struct operation queue[QUEUE_DEPTH];
 static uint64_t head, tail;
 // When each limit admits the next operation. An idle disk earns no credit for bursts.
 static int64_t operations_free_ns, bytes_free_ns;
+// The bytes that the disk admits until the next refill.
+static int64_t budget, next_refill_ns;
 
 static int64_t later(int64_t a, int64_t b) { return a > b ? a : b; }
 
@@ -57,10 +61,26 @@ static void respond(uint64_t id, int error, void *body, size_t size) {
     if (writev(fuse, parts, 2) < 0 && errno != ENOENT) err(1, "cannot respond to the kernel");
 }
 
+// Returns when a transfer that can begin at `at` ends.
+static int64_t transfer(int64_t at, int64_t size) {
+    if (!refill_ns) return at + size * SECOND_NS / bytes_per_s;
+    for (;; at = later(at, next_refill_ns)) {
+        if (at >= next_refill_ns) {
+            next_refill_ns = (at / refill_ns + 1) * refill_ns;
+            budget = later(1, bytes_per_s * refill_ns / SECOND_NS);
+        }
+        int64_t part = size < budget ? size : budget;
+        budget -= part;
+        size -= part;
+        at += part * SECOND_NS / BURST_BYTES_PER_S;
+        if (!size) return at;
+    }
+}
+
 static void enqueue(const struct fuse_in_header *request, uint64_t offset, uint32_t size) {
     int64_t now = now_ns(), start = later(now, operations_free_ns);
     operations_free_ns = start + SECOND_NS / operations_per_s;
-    bytes_free_ns = later(now, bytes_free_ns) + size * SECOND_NS / bytes_per_s;
+    bytes_free_ns = transfer(later(now, bytes_free_ns), size);
     int64_t due = later(start + latency_ns, bytes_free_ns);
     queue[tail++ % QUEUE_DEPTH] = (struct operation){request->unique, offset, request->opcode, size, due};
 }
@@ -149,10 +169,11 @@ static void serve(void) {
 }
 
 int main(int count, char **arguments) {
-    if (count != 6) errx(2, "usage: cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S");
+    if (count != 7) errx(2, "usage: cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S REFILL_MS");
     latency_ns = atoll(arguments[3]) * 1000;
     operations_per_s = atoll(arguments[4]);
     bytes_per_s = atoll(arguments[5]);
+    refill_ns = atoll(arguments[6]) * 1000000;
     if (operations_per_s < 1 || bytes_per_s < 1) errx(2, "limits must be positive: %s, %s", arguments[4], arguments[5]);
     if ((image = open(arguments[1], O_RDWR)) < 0) err(1, "cannot open %s", arguments[1]);
     if ((fuse = open("/dev/fuse", O_RDWR)) < 0) err(1, "cannot open /dev/fuse");

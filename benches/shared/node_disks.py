@@ -1,4 +1,4 @@
-"""The disks of a cluster's nodes, and their counters. benches/README.md describes the three kinds."""
+"""The disks of a cluster's nodes, and their counters. benches/README.md describes the kinds."""
 
 from __future__ import annotations
 
@@ -16,11 +16,32 @@ from typing import NamedTuple
 from launcher import MEMORY, cpu_seconds
 from runner import dirty_expire_seconds, say
 
-KINDS = {"shared": "one shared file system", "own": "a file system for each node", "cloud": "cloud-like disks"}
-LATENCY_US, OPERATIONS_PER_S, BYTES_PER_S = 1000, 3000, 125_000_000
+KINDS = {
+    "shared": "one shared file system",
+    "own": "a file system for each node",
+    "cloud": "cloud-like disks",
+    "fast": "fast cloud-like disks",
+    "periodic": "cloud-like disks with periodic refills",
+}
 LARGEST_IMAGE, LEAST_MEMORY = 128 << 30, 2 << 30
 # Linux's default for vm.dirty_expire_centisecs.
 DIRTY_EXPIRE_S = 30
+
+
+class Limits(NamedTuple):
+    """The arguments of cloud_disk.c."""
+
+    latency_us: int
+    operations_per_s: int
+    bytes_per_s: int
+    refill_ms: int = 0
+
+
+EMULATED = {
+    "cloud": Limits(1000, 3000, 125_000_000),
+    "fast": Limits(1000, 16_000, 1_000_000_000),
+    "periodic": Limits(1000, 3000, 125_000_000, refill_ms=50),
+}
 
 
 class Counters(NamedTuple):
@@ -30,6 +51,7 @@ class Counters(NamedTuple):
     written_bytes: int
     flushes: int
     reads: int
+    read_bytes: int
 
     def since(self, earlier: Counters) -> Counters:
         return Counters(*(now - then for now, then in zip(self, earlier)))
@@ -54,7 +76,7 @@ class Disks(NamedTuple):
         if not all(it.exists() for it in files):
             return None
         stat = [sum(map(int, column)) for column in zip(*(it.read_text().split() for it in files))]
-        return Counters(stat[4] - stat[15], stat[6] * 512, stat[15], stat[0])
+        return Counters(stat[4] - stat[15], stat[6] * 512, stat[15], stat[0], stat[2] * 512)
 
     def cpu(self) -> float:
         return sum(map(cpu_seconds, self.pids))
@@ -74,7 +96,7 @@ def await_exit(process: subprocess.Popen[bytes]) -> None:
         process.wait(10)
 
 
-def mount(directory: Path, size: int, emulator: Path | None, cleanup: ExitStack) -> list[int]:
+def mount(directory: Path, size: int, emulator: tuple[Path, Limits] | None, cleanup: ExitStack) -> list[int]:
     """Only the mount refers to the image, the loop device and the emulator afterwards, so `umount` releases them."""
     image, pids = directory.with_suffix(".image"), []
     with ExitStack() as setup:
@@ -83,7 +105,8 @@ def mount(directory: Path, size: int, emulator: Path | None, cleanup: ExitStack)
         os.truncate(image, size)
         run("mkfs.ext4", "-q", "-b4096", "-m0", "-E", "lazy_itable_init=1,lazy_journal_init=1,nodiscard", image)
         if emulator:
-            command = [str(it) for it in (emulator, image, image, LATENCY_US, OPERATIONS_PER_S, BYTES_PER_S)]
+            program, limits = emulator
+            command = [str(it) for it in (program, image, image, *limits)]
             # In its own session, because Ctrl-C must not stop it before the unmount.
             process = subprocess.Popen(command, stdout=subprocess.PIPE, start_new_session=True)
             cleanup.callback(await_exit, process)
@@ -120,18 +143,22 @@ def default_parent() -> Path | None:
 
 
 @contextmanager
-def mounted(kind: str, parent: Path, nodes: Sequence[int]) -> Iterator[Disks]:
-    """Creates `parent` with a directory for each node on that kind of disk, and deletes it on exit."""
+def mounted(kind: str, parent: Path, nodes: Sequence[int], size: int = 0) -> Iterator[Disks]:
+    """Creates `parent` with a directory for each node on that kind of disk, and deletes it on exit.
+
+    By default, even full disks fit into `parent`. A caller that passes a larger `size` must limit what it writes.
+    """
     parent.mkdir()
     with ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, parent, ignore_errors=True)
-        size = min(free_space(parent) // (len(nodes) + 1), LARGEST_IMAGE) >> 20 << 20
+        size = size or min(free_space(parent) // (len(nodes) + 1), LARGEST_IMAGE) >> 20 << 20
         disks = Disks([parent / str(node) for node in nodes], size, [])
         emulator = None
-        if kind == "cloud":
+        if kind in EMULATED:
             # A file system in memory is often mounted with noexec.
-            emulator = Path(cleanup.enter_context(tempfile.TemporaryDirectory())) / "cloud_disk"
-            run("cc", "-O2", "-fno-strict-aliasing", "-o", emulator, Path(__file__).with_name("cloud_disk.c"))
+            program = Path(cleanup.enter_context(tempfile.TemporaryDirectory())) / "cloud_disk"
+            run("cc", "-O2", "-fno-strict-aliasing", "-o", program, Path(__file__).with_name("cloud_disk.c"))
+            emulator = program, EMULATED[kind]
         for directory in disks.directories:
             directory.mkdir()
             if kind != "shared":

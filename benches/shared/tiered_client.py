@@ -71,9 +71,9 @@ class Topic:
         rows = [[response.take(kind) for kind in "ihqqib"] for _ in range(take_varint(response) - 1)]
         return {index: offset for index, error, _, offset, _, _ in rows if not error}
 
-    def reassign(self, replicas: Sequence[int]) -> None:
-        """Moves partition 0."""
-        partition = struct.pack(">i", 0) + compact_array([struct.pack(">i", node) for node in replicas]) + b"\0"
+    def reassign(self, replicas: Sequence[int], index: int = 0) -> None:
+        """Moves one partition."""
+        partition = struct.pack(">i", index) + compact_array([struct.pack(">i", node) for node in replicas]) + b"\0"
         if error := self.call_flexible(ALTER_REASSIGNMENTS, 0, struct.pack(">i", 60_000), [partition]).take("h"):
             raise RuntimeError(f"cannot reassign {self.name}: error {error}")
 

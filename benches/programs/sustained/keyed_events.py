@@ -75,14 +75,20 @@ def creations_and_deletions(load: Load, producer: Producer) -> Sample:
     return sample | {f"{it}_ratio": sample[f"{it}_p99_ms"] / sample["p99_ms"] for it in ("create", "delete")}
 
 
-def roll(load: Load) -> Sample:
-    before = disk_writes(load)
+def while_rolling(load: Load) -> Sample:
+    """The traffic of a window in which every partition rolls. Their segments must be older than ROLL_S."""
     lower = partial(load.cluster.configure, load.topic, "segment.ms", str(round(1000 * ROLL_S)))
     traffic = during(load, lower, ROLL_S)
-    writes = disk_writes(load) - before
     segments = len(list(load.disks.directories[0].glob(f"data/{load.topic}-*/*.log")))
     if segments < 1.9 * load.partitions:
         raise RuntimeError(f"{load.partitions} partitions have only {segments} segments after their roll")
+    return traffic
+
+
+def roll(load: Load) -> Sample:
+    before = disk_writes(load)
+    traffic = while_rolling(load)
+    writes = disk_writes(load) - before
     return {"roll_max_ms": traffic["max_ms"], "roll_p99_ms": traffic["p99_ms"], "roll_writes": writes}
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
 import runner
@@ -73,16 +74,25 @@ class Clients:
 class Load:
     """A topic on a running cluster, and the clients that are connected to it."""
 
-    def __init__(self, system: str, cluster: Cluster, disks: Disks, partitions: int, has_consumer: bool) -> None:
+    def __init__(
+        self,
+        system: str,
+        cluster: Cluster,
+        disks: Disks,
+        partitions: int,
+        has_consumer: bool,
+        configs: Sequence[tuple[str, str]] = (),
+        name: str = "sustained",
+    ) -> None:
         self.cluster, self.disks, self.partitions, self.has_consumer = cluster, disks, partitions, has_consumer
         self.capacity = disks.capacity / RECORD_BYTES
-        self.configs = [("write.caching", "true")] if system == "unsynced" else []
-        self.topics = 0
+        self.configs = [*configs, ("write.caching", "true")] if system == "unsynced" else [*configs]
+        self.name, self.topics = name, 0
         self.create_topic()
 
     def create_topic(self) -> None:
         self.topics += 1
-        self.topic, self.records = f"sustained-{self.topics}", 0.0
+        self.topic, self.records = f"{self.name}-{self.topics}", 0.0
         leaders = [IDS[index % len(IDS)] for index in range(self.partitions)]
         self.cluster.create_all([self.topic], leaders, self.configs)
 

@@ -2,6 +2,7 @@
 //
 // Like Java, franz-go puts many partitions into one request, but it leaves most of a small machine to the brokers.
 // Sustained.java describes the commands. This program also has `flood SECONDS MOST_RECORDS`, which sends as fast as possible.
+// SIGUSR1 ends the current command early.
 package main
 
 import (
@@ -15,11 +16,13 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"os/signal"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,6 +36,9 @@ const (
 )
 
 var startup = time.Now()
+
+// interrupts holds a SIGUSR1 until the next command begins.
+var interrupts = make(chan os.Signal, 1)
 
 // now is the monotonic clock. A record's value begins with the time at which it was due.
 func now() time.Duration { return time.Since(startup) }
@@ -160,8 +166,11 @@ func (c *clients) send(p plan) sample {
 		acknowledged.add(record)
 		c.records.Put(record)
 	}
+	if len(interrupts) > 0 {
+		<-interrupts
+	}
 	start, sent := now(), 0
-	for ; sent < p.records && received.late.Load() <= p.mostLate && now() < start+p.timeout; sent++ {
+	for ; sent < p.records && received.late.Load() <= p.mostLate && now() < start+p.timeout && len(interrupts) == 0; sent++ {
 		due := now()
 		if p.dueAfter != nil {
 			due = start + p.dueAfter(sent)
@@ -209,6 +218,7 @@ func parse(arguments string, values ...any) {
 func main() {
 	// The heap is small, so the default would collect it many times a second.
 	debug.SetGCPercent(400)
+	signal.Notify(interrupts, syscall.SIGUSR1)
 	var connected *clients
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		command, arguments, _ := strings.Cut(input.Text(), " ")
