@@ -297,7 +297,7 @@ class Cluster:
 
         return self.wait("an active controller", ask)
 
-    def elect_preferred(self):
+    def elect_preferred(self) -> None:
         """The first replica of each partition leads it again."""
         self.ask_any(ELECT_LEADERS, 1, struct.pack(">bii", 0, -1, 60_000))
 
@@ -319,6 +319,6 @@ class Cluster:
         return unserved
 
 
-def rotated(first):
+def rotated(first: int) -> list[int]:
     """All nodes, `first` first."""
     return [first, *(IDS[(IDS.index(first) + step) % 3] for step in (1, 2))]

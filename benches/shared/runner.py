@@ -45,7 +45,7 @@ def parser_for(about: str | None, several_binaries: bool = False) -> argparse.Ar
     return parser
 
 
-def add_memory_option(parser):
+def add_memory_option(parser: argparse.ArgumentParser) -> None:
     """For the programs that fill the page cache: see warm_memory.py."""
     parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not pre-fault free memory before the run")
 
