@@ -30,7 +30,7 @@ soak_availability_stage() {
   within 900 programs starvation
   mapfile -t rows < <(tests/scenarios/gray-failures --list)
   on_release scenarios "${rows[@]/#/gray-failures+}" # each row has its own time limit and retry
-  on_release scenarios production-day production-day+--large
+  on_release scenarios production-day production-day+--large production-day+--small
 }
 soak_simulation_stage() { within $((2 * 3600)) on_release simulate 0 2000; }
 soak_operator_stage() { on_release operator {0..180..20}+20; }

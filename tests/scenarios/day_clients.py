@@ -1,9 +1,9 @@
 """The clients of `production-day`: librdkafka, in a process for each.
 
-    day_clients.py BOOTSTRAP produce NAME TOPIC ACKS BYTES RATE COUNT    prints `KEY SENT_AT SECONDS` for each acknowledgement
-    day_clients.py BOOTSTRAP consume GROUP TOPIC...                      prints the key of each record
+    day_clients.py BOOTSTRAP produce NAME TOPIC ACKS BYTES RATE COUNT KEYS    prints `KEY SENT_AT SECONDS` for each acknowledgement
+    day_clients.py BOOTSTRAP consume GROUP TOPIC...                           prints the key of each record
 
-A key is the producer's name and a sequence number. A RATE of 0 is as fast as possible. SIGTERM ends a producer after its last records.
+A key is the producer's name and a sequence number modulo KEYS. A RATE of 0 is as fast as possible. SIGTERM ends a producer after its last records.
 """
 
 import os
@@ -18,7 +18,7 @@ from confluent_kafka import Consumer, Producer
 LARGEST = 10_000_000
 
 
-def produce(bootstrap, name, topic, acks, size, rate, count):
+def produce(bootstrap, name, topic, acks, size, rate, count, keys):
     producer = Producer({"bootstrap.servers": bootstrap, "acks": acks, "message.max.bytes": LARGEST})
     value, failures, stopped = os.urandom(size), [], threading.Event()
     signal.signal(signal.SIGTERM, lambda *_: stopped.set())
@@ -37,7 +37,7 @@ def produce(bootstrap, name, topic, acks, size, rate, count):
             producer.poll(0.01)
         if stopped.is_set():
             break
-        producer.produce(topic, value, f"{name}-{number}", on_delivery=partial(on_delivery, time.monotonic()))
+        producer.produce(topic, value, f"{name}-{number % keys}", on_delivery=partial(on_delivery, time.monotonic()))
         producer.poll(0)
     if (unsent := producer.flush(120)) or failures:
         sys.exit(f"{unsent + len(failures)} records were not acknowledged: {failures[:1]}")
@@ -57,6 +57,6 @@ def consume(bootstrap, group, topics):
 if __name__ == "__main__":
     servers, command, first, *rest = sys.argv[1:]
     if command == "produce":
-        produce(servers, first, rest[0], rest[1], int(rest[2]), float(rest[3]), int(rest[4]))
+        produce(servers, first, rest[0], rest[1], int(rest[2]), float(rest[3]), int(rest[4]), int(rest[5]))
     else:
         consume(servers, first, rest)

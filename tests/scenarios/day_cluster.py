@@ -2,13 +2,15 @@
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 import threading
 from collections import Counter
-from contextlib import ExitStack
+from contextlib import ExitStack, closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 from confluent_kafka import KafkaException
@@ -22,15 +24,29 @@ import node_disks  # noqa: E402
 
 KAFKA = ROOT / "benches/peers/kafka"
 CLUSTER_ID = "productionDayCluster0A"
-BROKER_PORT, CONTROLLER_PORT = 9092, 9093
+BROKER_PORT, CONTROLLER_PORT, METRICS_PORT = 9092, 9093, 9094
+SMALL_DISK_BYTES, SMALL_DISK_USED, FEW_DESCRIPTORS = 2 << 30, 0.6, 4096
+# Clients retry these errors, so only the broker's counters show them.
+FAILED_WRITES = (
+    r'jackdaw_request_errors_total\{api="Produce".*"(?:KAFKA_STORAGE|REQUEST_TIMED|UNKNOWN_SERVER|NOT_ENOUGH).*'
+)
+
+
+def log_bytes(disk: Path, topic: str) -> int:
+    total = 0
+    for directory in disk.glob(f"data/{topic}-[0-9]*"):
+        # The broker deletes files meanwhile.
+        with suppress(FileNotFoundError):
+            total += sum(it.stat().st_size for it in directory.glob("*.log"))
+    return total
 
 
 class Cluster(ExitStack):
     """Three combined nodes, or five brokers with two log directories each and three dedicated controllers."""
 
-    def __init__(self, scratch, is_kafka, is_large):
+    def __init__(self, scratch, is_kafka, is_large, is_small):
         super().__init__()
-        self.scratch, self.is_kafka = scratch, is_kafka
+        self.scratch, self.is_kafka, self.is_small = scratch, is_kafka, is_small
         self.brokers, self.controllers = ([1, 2, 3, 4, 5], [6, 7, 8]) if is_large else ([1, 2, 3], [1, 2, 3])
         self.hosts = {node: f"10.99.{node}.2" for node in self.brokers + self.controllers}
         self.bootstrap = ",".join(f"{self.hosts[it]}:{BROKER_PORT}" for it in self.brokers)
@@ -42,7 +58,8 @@ class Cluster(ExitStack):
         create_network(self.scratch, self.hosts, self)
         parent = Path(self.enter_context(tempfile.TemporaryDirectory(dir=node_disks.default_parent())))
         count = len(self.brokers) * self.dirs_per_broker
-        self.disks = self.enter_context(node_disks.mounted("cloud", parent / "disks", range(count)))
+        size = SMALL_DISK_BYTES if self.is_small else 0
+        self.disks = self.enter_context(node_disks.mounted("cloud", parent / "disks", range(count), size))
         self.enter_context(node_disks.usual_writeback(self.disks))
         for node in self.hosts:
             own = self.disks.directories[(node - 1) * self.dirs_per_broker :][: self.dirs_per_broker]
@@ -65,6 +82,8 @@ class Cluster(ExitStack):
             "log.dirs": ",".join(map(str, directories)),
             "min.insync.replicas": self.min_isr,
         }
+        if not self.is_kafka:
+            settings["metrics.listener"] = f"{host}:{METRICS_PORT}"
         path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         if self.is_kafka:
             command = [KAFKA, "run", "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", path]
@@ -82,19 +101,43 @@ class Cluster(ExitStack):
         program = ["KAFKA_TOOL_HEAP=1G", KAFKA, "run", "kafka.Kafka"] if self.is_kafka else jackdaw
         command = ["nsenter", f"--net={self.scratch}/net-{node}", "env", f"LD_PRELOAD={self.scratch}/shim.so"]
         command += [f"SYNC_DELAY={self.delay_file(node)}", *program, self.scratch / f"node-{node}.properties"]
+        if self.is_small:
+            command = ["prlimit", f"--nofile={FEW_DESCRIPTORS}", *command]
         self.nodes[node] = self.spawn(f"node-{node}", *command)
 
     def stop_node(self, node):
         self.nodes[node].send_signal(signal.SIGTERM)
         self.nodes[node].wait(300)
 
+    def adjust_ballast(self) -> None:
+        """Sizes a file on each small disk so that it and the records take 60 %. The broker's other files come on top."""
+        for disk in self.disks.directories if self.is_small else []:
+            size = max(int(SMALL_DISK_USED * shutil.disk_usage(disk).total) - log_bytes(disk, "*"), 1)
+            with open(disk / "ballast", "ab") as ballast:
+                ballast.truncate(size)
+                os.posix_fallocate(ballast.fileno(), 0, size)
+
+    def failed_writes(self, node: int) -> list[str]:
+        """The counters of the errors that no change of leader explains, since the node's startup."""
+        if self.is_kafka:
+            return []
+        with closing(HTTPConnection(self.hosts[node], METRICS_PORT, timeout=60)) as connection:
+            connection.request("GET", "/metrics")
+            metrics = connection.getresponse().read().decode()
+        if "jackdaw_requests_total" not in metrics:
+            raise Failure(f"node {node} reports no metrics: {metrics[:200]}")
+        return [f"node {node}: {it}" for it in re.findall(FAILED_WRITES, metrics)]
+
     def delay_file(self, node):
         return self.scratch / f"node-{node}.delay"
 
-    def jackdaw(self, arguments, must_succeed=True):
+    def try_jackdaw(self, arguments: str) -> subprocess.CompletedProcess[str]:
         command = [os.environ["JACKDAW_BIN"], *arguments.split(), "--bootstrap-server", self.bootstrap]
-        result = subprocess.run(command, capture_output=True, text=True, timeout=600)
-        if result.returncode and must_succeed:
+        return subprocess.run(command, capture_output=True, text=True, timeout=600)
+
+    def jackdaw(self, arguments):
+        result = self.try_jackdaw(arguments)
+        if result.returncode:
             raise Failure(f"jackdaw {arguments}: {result.stderr}")
         return result.stdout
 
@@ -107,7 +150,8 @@ class Cluster(ExitStack):
     def warnings(self):
         files = [self.scratch / f"node-{node}.{suffix}" for node in self.hosts for suffix in ("log", "out")]
         lines = ((it.stem, line) for it in files for line in it.read_text(errors="replace").splitlines())
-        return {f"{node}: {line}" for node, line in lines if re.search(r"\b(WARN|ERROR)\b", line)}
+        found = {f"{node}: {line}" for node, line in lines if re.search(r"\b(WARN|ERROR)\b", line)}
+        return {it for it in found if not (self.is_small and "WARN the open file limit is low" in it)}
 
 
 class Changes:
