@@ -67,9 +67,12 @@ def least_bytes(site: Site) -> float:
 
 
 def need_history(site: Site) -> None:
+    """Its size does not depend on whether the import ran, or was slow."""
     if HISTORY not in site.shapes:
         site.create(HISTORY, LARGE)
-        site.fill(HISTORY, backlog_bytes(site))
+    missing = backlog_bytes(site) - site.records(HISTORY) * LARGE.record_bytes
+    if missing > 0.1 * backlog_bytes(site):
+        site.fill(HISTORY, missing)
 
 
 def with_clients(site: Site, starts: Sequence[Callable[[], Client]], ends_early: bool = True) -> Result:
