@@ -39,6 +39,7 @@ mod flusher;
 pub mod follower;
 mod handover;
 pub(crate) mod invalidations;
+mod isr_membership;
 mod lag_watch;
 pub mod leader;
 mod location;
@@ -123,6 +124,7 @@ pub struct Partition {
     raising_alone: Mutex<()>,
     /// The high watermark has risen while a slow write held the append lock, and the last stable offset has not followed.
     is_stable_offset_due: AtomicBool,
+    isr_membership: isr_membership::IsrMembership,
     config: ArcSwap<TopicConfig>,
     settings: BatchSettings,
     is_diskless: AtomicBool,
@@ -186,6 +188,7 @@ impl Partition {
             changing_role: Mutex::new(()),
             raising_alone: Mutex::new(()),
             is_stable_offset_due: AtomicBool::new(false),
+            isr_membership: isr_membership::IsrMembership::default(),
             settings: BatchSettings::of(&config),
             mirror: MirrorState::new(config.mirror),
             config: ArcSwap::new(config),

@@ -74,6 +74,7 @@
 //!   broker epoch (CVE-2018-1288).
 //! - A node opens no log, and sets none aside as a stray, before its metadata has caught up with the active
 //!   controller's.
+//! - A follower serves consumers only while it is in the ISR, and its broker is not isolated (`partition/read.rs`).
 //! - A replica can fetch every batch that its topic accepts: each change that could break the size rule
 //!   (`docs/settings.md`) is checked.
 

@@ -39,6 +39,7 @@ use crate::partition::fetch_set::{Bounds, Client, FetchSet, FollowerFlags, Ident
 use crate::partition::fetch_wait::{self, Progress, Wakeup};
 use crate::partition::read::{ConsumerRead, FollowerRead, ReadFor};
 use crate::partition::retained_sets::SharedSet;
+use crate::partition::throttle;
 use crate::partition::traffic::Locality;
 use crate::partition::{ClientAccess, Partition};
 use crate::topics::{self, Registry};
@@ -144,6 +145,7 @@ impl Fetch {
             follower: follower.map(|follower| follower.map_err(|error| error.code())),
             read_committed: request.isolation_level == READ_COMMITTED && replica.is_none(),
             may_use_follower: version >= RACK_SINCE,
+            is_debugging: request.replica_id == replica::DEBUGGING,
             flags,
             rack: Some(request.rack.as_str()).filter(|rack| !rack.is_empty()).map(Arc::from),
         };
@@ -216,9 +218,10 @@ impl Fetch {
     fn read(&self, set: &mut FetchSet) -> Round {
         let (broker, client) = (&self.broker, &self.client);
         let Some(Ok((id, _))) = client.follower else {
-            let Client { read_committed, may_use_follower, .. } = *client;
+            let Client { read_committed, may_use_follower, is_debugging, .. } = *client;
             let is_isolated = broker.topics.view().client_access() == ClientAccess::Isolated;
-            let consumer = ConsumerRead { read_committed, may_use_follower, rack: client.rack.as_deref(), is_isolated };
+            let rack = client.rack.as_deref();
+            let consumer = ConsumerRead { read_committed, may_use_follower, is_debugging, rack, is_isolated };
             return set.read(&ReadFor::Consumer(consumer), self.bounds, &broker.cold_reads);
         };
         let pointer_budget = Cell::new(RESPONSE_SLICE_BYTES);
@@ -226,8 +229,9 @@ impl Fetch {
             id,
             view: broker.topics.view(),
             throttled_rate: &|| broker.config().leader_replication_throttled_rate as f64,
-            recovery_rate: &|| crate::partition::throttle::recovery_rate(&broker.config()),
+            recovery_rate: &|| throttle::recovery_rate(&broker.config()),
             is_electable: &|partition: &Partition| replica::is_electable(broker, partition, id),
+            is_adding: &|it: &Partition| throttle::is_adding(&broker.topics.image(), it.topic_id(), it.index(), id),
             pointer_budget: client.flags.accepts_pointers.then_some(&pointer_budget),
         };
         set.read(&ReadFor::Follower(follower), self.bounds, &broker.cold_reads)

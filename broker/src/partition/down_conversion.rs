@@ -100,6 +100,7 @@ fn fill(
         let client = ReadFor::Consumer(ConsumerRead {
             read_committed: false,
             may_use_follower: false,
+            is_debugging: false,
             rack: None,
             is_isolated: false,
         });

@@ -58,6 +58,7 @@ pub(crate) struct Client {
     pub(crate) follower: Option<Result<(i32, i64), i16>>,
     pub(crate) read_committed: bool,
     pub(crate) may_use_follower: bool,
+    pub(crate) is_debugging: bool,
     pub(crate) flags: FollowerFlags,
     pub(crate) rack: Option<Arc<str>>,
 }

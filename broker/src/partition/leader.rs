@@ -24,7 +24,7 @@ use std::time::Duration;
 use jackdaw_broker_core::health::{SILENCE, TICK};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 
-use super::throttle::Allowance;
+use super::throttle::Allowances;
 use crate::diskless::windows::Windows;
 use handover::Handover;
 pub(crate) use handover::HandoverState;
@@ -102,7 +102,7 @@ pub(crate) struct Follower {
     /// The follower's log end offset when it began to copy the log (see `copied_at`), if its log was not empty then. In that
     /// case, only the follower knows whether its earlier records are still valid after compaction (`removal/resume.rs`).
     resumed_from: Option<i64>,
-    allowance: Allowance,
+    allowances: Allowances,
 }
 
 impl Follower {
@@ -126,7 +126,7 @@ impl Follower {
             asks: true,
             copied_at: None,
             resumed_from: None,
-            allowance: Allowance::default(),
+            allowances: Allowances::default(),
         }
     }
 
@@ -603,8 +603,8 @@ impl Leader {
         !self.counts(id) && self.isr.len() >= min_isr && self.followers.iter().any(is_behind)
     }
 
-    pub(super) fn allowance(&mut self, id: i32) -> Option<&mut Allowance> {
-        self.followers.iter_mut().find(|follower| follower.id == id).map(|follower| &mut follower.allowance)
+    pub(super) fn allowances(&mut self, id: i32) -> Option<&mut Allowances> {
+        self.followers.iter_mut().find(|follower| follower.id == id).map(|follower| &mut follower.allowances)
     }
 
     /// Whether a replica is in the maximal ISR: it is in the committed ISR, or the pending proposal adds it.
@@ -780,7 +780,7 @@ impl Leader {
         for follower in &mut self.followers {
             match (before.contains(&follower.id), self.isr.contains(&follower.id)) {
                 (true, false) => {
-                    follower.allowance = Allowance::default();
+                    follower.allowances = Allowances::default();
                     (follower.caught_up_at, follower.leader_end_then, follower.asks) = (None, i64::MAX, false);
                 }
                 (false, true) => follower.caught_up_at = follower.caught_up_at.max(Some(self.proposed_at)),

@@ -13,6 +13,7 @@ use jackdaw_protocol::records::Header;
 use jackdaw_storage::{AbortedTxn, Log, ReadError, StorageError};
 
 use super::leader::{FetchRefused, Leader};
+use super::throttle::Allowances;
 use super::{Divergence, NotServed, Partition, ReplicaRefused, View};
 
 /// The client that a read is for.
@@ -27,6 +28,8 @@ pub(crate) struct ConsumerRead<'a> {
     pub(crate) read_committed: bool,
     /// Whether the client can read from a follower (KIP-392).
     pub(crate) may_use_follower: bool,
+    /// Whether the client is a tool that compares replicas, and so reads from each however far behind it is.
+    pub(crate) is_debugging: bool,
     pub(crate) rack: Option<&'a str>,
     /// Whether this broker reaches no other node.
     pub(crate) is_isolated: bool,
@@ -43,6 +46,8 @@ pub(crate) struct FollowerRead<'a> {
     pub(crate) recovery_rate: &'a dyn Fn() -> f64,
     /// Whether the controller may elect the follower as a replica that has every acknowledged record.
     pub(crate) is_electable: &'a dyn Fn(&Partition) -> bool,
+    /// Whether a reassignment is adding the follower to the partition.
+    pub(crate) is_adding: &'a dyn Fn(&Partition) -> bool,
     /// Set if the follower accepts pointers to diskless records: the number of bytes that the response may still point to.
     pub(crate) pointer_budget: Option<&'a Cell<usize>>,
 }
@@ -211,6 +216,10 @@ impl Partition {
         limit: Limit,
         read: &mut PartitionRead,
     ) -> Result<(), ReadFailure> {
+        // A consumer stays on its preferred read replica until that returns an error.
+        if self.is_follower_outside_isr() && !consumer.is_debugging {
+            return Err(self.role.load().not_leader().into());
+        }
         let offset = params.fetch_offset;
         read.divergence = self.consumer_divergence(params.last_fetched_epoch, offset);
         if let Some(rack) = consumer.rack.filter(|_| read.divergence.is_none()) {
@@ -220,9 +229,9 @@ impl Partition {
         if read.is_redirect() {
             return Ok(());
         }
-        // This broker reaches no other node, so a new leader may have more records. Return an error, because an empty response
+        // This broker reaches no other node, so the leader may have more records. Return an error, because an empty response
         // would keep the consumer on this broker.
-        if consumer.is_isolated && offset >= read.bound && self.is_cut_off() {
+        if consumer.is_isolated && offset >= read.bound && (!self.is_leader() || self.is_cut_off()) {
             return Err(NotServed::NotLeader { leader: -1, epoch: self.leader_epoch() }.into());
         }
         let result = read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
@@ -300,7 +309,10 @@ impl Partition {
             return if log.quarantine().is_some() { Err(ReadFailure::Quarantined) } else { Ok(()) };
         }
         let (view, is_throttled) = (follower.view, self.is_throttled(follower));
-        if is_throttled && !view.sent.is_open((follower.throttled_rate)(), view.now()) {
+        if is_throttled
+            && !view.sent.is_open((follower.throttled_rate)(), view.now())
+            && self.with_allowances(follower, |it| it.throttle.covers_last_response()) != Some(true)
+        {
             return Ok(());
         }
         let is_behind = params.fetch_offset < read.offsets.high_watermark;
@@ -322,18 +334,28 @@ impl Partition {
         }
         if !read.records.is_empty() {
             read.compaction = Compaction { source, ..self.compaction_for(follower, params)? };
+            let (sent, produced) = (read.records.len() as u64, self.produced_bytes());
             if is_throttled {
-                view.sent.spend(read.records.len());
+                let excess = if (follower.is_adding)(self) {
+                    Some(sent)
+                } else {
+                    self.with_allowances(follower, |it| it.throttle.excess(sent, produced, view.now()))
+                };
+                view.sent.spend(excess.unwrap_or(0) as usize);
             }
             if is_recovering {
-                self.change_leader_state(|leader| {
-                    let Some(allowance) = leader.allowance(follower.id) else { return };
-                    let excess = allowance.excess(read.records.len() as u64, self.produced_bytes(), view.now());
-                    view.recovery_sent.spend(excess as usize);
-                });
+                let excess = self.with_allowances(follower, |it| it.recovery.excess(sent, produced, view.now()));
+                view.recovery_sent.spend(excess.unwrap_or(0) as usize);
             }
         }
         Ok(())
+    }
+
+    /// `None` if this broker no longer leads the follower.
+    fn with_allowances<T>(&self, follower: &FollowerRead<'_>, apply: impl FnOnce(&mut Allowances) -> T) -> Option<T> {
+        let mut result = None;
+        self.change_leader_state(|leader| result = leader.allowances(follower.id).map(apply));
+        result
     }
 
     fn is_recovering(&self, follower: &FollowerRead<'_>) -> bool {
@@ -342,11 +364,12 @@ impl Partition {
         self.with_leader(|leader| leader.is_recovering(follower.id, min_isr, caught_up_since)) == Some(true)
     }
 
-    /// Whether the replication throttle applies. It never does to a follower in the ISR.
+    /// Whether the replication throttle applies. It never does to a follower that is in the ISR, or has just left it.
     fn is_throttled(&self, follower: &FollowerRead<'_>) -> bool {
         let node = follower.view.node();
         self.with_config(|config| config.leader_replication_throttled_replicas.contains(self.index, node))
             && self.with_leader(|leader| !leader.isr().contains(&follower.id)) == Some(true)
+            && !self.has_just_left_isr(follower.view, follower.id)
     }
 
     /// The compaction state to send to a follower. Must be called after the follower's records were read.

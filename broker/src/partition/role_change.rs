@@ -42,6 +42,7 @@ impl Partition {
     }
 
     fn update_role_within(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage, patience: Duration) -> bool {
+        self.update_isr_membership(view, image);
         let leader = view.leader_of(image);
         if self.mirror.try_set(self.with_config(|config| config.mirror), patience) {
             if self.role.load().follows(leader, image.leader_epoch) {

@@ -26,6 +26,7 @@ use uuid::Uuid;
 use super::assigned::{Assigned, DirId, Traffic, dir_of};
 use super::log_starts::LogStarts;
 use super::progress::Progress;
+use super::recovery::NewRecords;
 use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
 use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult, Truncation};
 use super::session::{Ask, FetchSession};
@@ -33,7 +34,7 @@ use super::{FETCH_VERSION, silence};
 use crate::broker::Broker;
 use crate::diskless::follower::Downloader;
 use crate::errors::reason;
-use crate::partition::throttle::Throttle;
+use crate::partition::throttle::{Throttle, is_adding};
 use crate::partition::{Partition, Wakeups, sync_replicas};
 use crate::peer::{Peer, PeerError};
 use crate::spawn;
@@ -304,7 +305,7 @@ impl Fetcher {
         };
         let (followed, is_accepted, is_bulk) = (replica.followed.clone(), replica.is_accepted, replica.is_bulk);
         let may_overlap = replica.is_catching_up && self.overlapped_bytes < OVERLAP_BYTES && !replica.has_slow_sync;
-        let is_throttled = is_throttled(&self.broker, &key, replica);
+        let is_throttled = is_throttled(&self.broker, &key, replica) && !replica.unthrottled.covers_last_response();
         if !followed.turn.has_come() || replica.recovery.must_wait(&self.broker, &followed.partition, now) {
             self.defer(key);
             return None;
@@ -630,8 +631,12 @@ impl Fetcher {
         match result {
             RoundResult::Fine { bytes, lag } => {
                 self.overlapped_bytes += if replica.is_catching_up { bytes } else { 0 };
-                if is_throttled(&self.broker, &key, replica) {
+                if !is_throttled(&self.broker, &key, replica) {
+                    replica.unthrottled = NewRecords::default();
+                } else if is_adding(&self.broker.topics.image(), key.0, key.1, self.broker.node_id()) {
                     self.throttle.spend(bytes);
+                } else {
+                    self.throttle.spend(replica.unthrottled.excess(&followed.partition, (bytes, lag), now));
                 }
                 let gained = replica.recovery.count(&self.broker, &followed.partition, (bytes, lag), now);
                 if let Some(catch_up) = &mut self.catch_up {
@@ -704,6 +709,7 @@ fn is_throttled(broker: &Broker, key: &Key, replica: &Replica) -> bool {
     !replica.caught_up
         && partition.with_config(|config| config.follower_replication_throttled_replicas.contains(key.1, node))
         && !broker.topics.image().is_in_sync(node, key.0, key.1)
+        && !partition.has_just_left_isr(broker.topics.view(), node)
 }
 
 /// Runs `work` on a thread that may wait for the disk. `None` after a panic, which the panic hook has logged.

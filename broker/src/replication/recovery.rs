@@ -1,4 +1,5 @@
-//! Limits the recovery traffic that this broker receives. The leaders limit what they send (`partition/read.rs`).
+//! Limits the recovery traffic that this broker receives, and exempts new records from that limit and from the follower throttle.
+//! The leaders limit what they send (`partition/read.rs`).
 
 use std::time::Duration;
 
@@ -6,17 +7,38 @@ use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::throttle::{Allowance, recovery_rate};
 
+/// The traffic of one replica that is exempt from a rate limit. It is counted in offsets, because a follower does not know how many
+/// bytes it lacks.
+#[derive(Default)]
+pub(super) struct NewRecords {
+    /// The log end offset after the last response that was counted.
+    end: Option<i64>,
+    allowance: Allowance,
+}
+
+impl NewRecords {
+    /// How many of the `bytes` of a response count against the limit. The response has left the replica `lag` offsets below the
+    /// high watermark.
+    pub(super) fn excess(&mut self, partition: &Partition, (bytes, lag): (usize, i64), now: Duration) -> usize {
+        let end = partition.log().log_end_offset();
+        let offsets = self.end.replace(end).map_or(1, |before| end.abs_diff(before));
+        let excess = self.allowance.excess(offsets, end.saturating_add(lag).unsigned_abs(), now);
+        (bytes as f64 * excess as f64 / offsets.max(1) as f64) as usize
+    }
+
+    /// See [`Allowance::covers_last_response`].
+    pub(super) fn covers_last_response(&self) -> bool {
+        self.allowance.covers_last_response()
+    }
+}
+
 /// The state for rate-limiting the catch-up of one replica.
 #[derive(Default)]
 pub(super) struct Recovery {
-    /// The log end offset after the last response, if that left the replica below the leader's high watermark.
-    end: Option<i64>,
     /// The last two responses both left the replica below the high watermark. So the leader has seen a fetch with a backlog, and
     /// no longer holds the high watermark back for this replica.
     is_known_to_lag: bool,
-    /// The traffic that is exempt from the rate limit. It is counted in offsets, because a follower does not know how many bytes
-    /// it lacks.
-    allowance: Allowance,
+    new_records: NewRecords,
 }
 
 impl Recovery {
@@ -40,13 +62,10 @@ impl Recovery {
             *self = Recovery::default();
             return 0;
         }
-        self.is_known_to_lag = self.end.is_some();
-        let end = partition.log().log_end_offset();
-        let offsets = self.end.replace(end).map_or(1, |before| end.abs_diff(before));
-        let excess = self.allowance.excess(offsets, end.saturating_add(lag).unsigned_abs(), now);
-        let counted = bytes as f64 * excess as f64 / offsets.max(1) as f64;
-        broker.topics.view().recovery_received.spend(counted as usize);
-        counted as usize
+        self.is_known_to_lag = self.new_records.end.is_some();
+        let counted = self.new_records.excess(partition, (bytes, lag), now);
+        broker.topics.view().recovery_received.spend(counted);
+        counted
     }
 }
 

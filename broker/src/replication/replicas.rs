@@ -10,7 +10,7 @@ use std::time::Duration;
 use foldhash::{HashMap, HashSet};
 use jackdaw_protocol::backoff::Backoff;
 
-use super::recovery::Recovery;
+use super::recovery::{NewRecords, Recovery};
 use super::round::{Followed, Key};
 
 /// The first pause after an error; it doubles up to `replica.fetch.backoff.ms`.
@@ -46,6 +46,8 @@ pub(super) struct Replica {
     /// The last response had records, and left the replica below the leader's high watermark.
     pub(super) is_catching_up: bool,
     pub(super) recovery: Recovery,
+    /// The traffic that is exempt from the follower throttle.
+    pub(super) unthrottled: NewRecords,
     pub(super) pause: Pause,
 }
 
@@ -94,6 +96,7 @@ impl Replicas {
                     is_bulk: false,
                     is_catching_up: false,
                     recovery: Recovery::default(),
+                    unthrottled: NewRecords::default(),
                     pause,
                 },
             );

@@ -208,6 +208,9 @@ impl Opener<'_, '_> {
             hosting.changes.count(&self.update.registry.image, was, partition);
         }
         if let Some(open) = &topic.replicas.hosted()[index] {
+            if let Some(was) = was {
+                open.note_isr_removals(&hosting.view, was, partition);
+            }
             hosting.update_role(open, partition);
         }
         let state = topic.replicas.state(index);

@@ -55,6 +55,11 @@ impl Setup {
         self
     }
 
+    pub(crate) fn set_of(self, id: i32, key: &str, value: &str) -> Setup {
+        self.cluster.configure(id, key, value);
+        self
+    }
+
     /// Shortens the balancer's timers from minutes to seconds.
     pub(crate) fn fast_balancer(self) -> Setup {
         self.set("balancer.broker.lost.timeout.ms", "8000")

@@ -8,6 +8,7 @@ use jackdaw_test_support::{Cluster, ClusterOptions, batch};
 
 use crate::{Producer, another, expected, texts};
 
+const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const OFFSET_NOT_AVAILABLE: i16 = 78;
 
 fn fetch(cluster: &Cluster, asked: i32, rack: &str, offset: i64) -> Option<PartitionData> {
@@ -58,6 +59,40 @@ fn a_consumer_is_sent_to_the_replica_of_its_rack_and_reads_there_what_is_committ
         let answer = fetch(cluster, leader, &rack, 0)?;
         (answer.preferred_read_replica.0 == -1).then_some(())
     });
+}
+
+#[test]
+fn a_follower_outside_the_isr_serves_tools_but_no_consumer() {
+    let mut cluster = ClusterOptions::nodes(3).set("replica.recovery.max.bytes.per.second", 1024).start();
+    cluster.create_topic_on("near", &[1, 2, 3], &[]);
+    assert!(cluster.stop(3).success());
+    for _ in 0..20 {
+        cluster.produce("near", 0, &batch::Batch::of([vec![b'x'; 1_000_000]]));
+    }
+    cluster.start_node(3);
+    let of_tool = requests::fetch_request("near", 0, 0, 200, 1).with_replica_id((-2).into());
+    cluster.wait_for("the first copied record", |cluster| {
+        let data = cluster.ask(3, 12, &of_tool)?.responses.pop()?.partitions.pop()?;
+        data.records.filter(|it| !it.is_empty())
+    });
+    assert_eq!(fetch(&cluster, 3, "", 0).unwrap().error_code, NOT_LEADER_OR_FOLLOWER);
+}
+
+#[test]
+fn an_isolated_follower_serves_its_records_and_then_sends_the_consumer_elsewhere() {
+    let cluster = Cluster::start(3);
+    let follower = another(&cluster, cluster.controller());
+    let others: Vec<i32> = cluster.ids().into_iter().filter(|id| *id != follower).collect();
+    cluster.create_topic_on("near", &[others[0], others[1], follower], &[]);
+    cluster.produce("near", 0, &batch::Batch::of(["only"]));
+    let has_record = |cluster: &Cluster| fetch(cluster, follower, "", 0)?.records.filter(|it| !it.is_empty());
+    cluster.wait_for("the record at the follower", has_record);
+    others.iter().for_each(|id| cluster.pause(*id));
+    cluster.wait_for("an error at the end of the log", |cluster| {
+        fetch(cluster, follower, "", 1).filter(|it| it.error_code == NOT_LEADER_OR_FOLLOWER)
+    });
+    assert!(has_record(&cluster).is_some());
+    others.iter().for_each(|id| cluster.resume(*id));
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use jackdaw_test_support::ClusterOptions;
 use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::{Cluster, ClusterOptions};
 
 use crate::configs::{self, BROKER, TOPIC};
 use crate::{Producer, another};
@@ -48,4 +48,52 @@ fn a_replica_that_catches_up_keeps_to_its_rate_until_the_rate_is_lifted_and_othe
     assert!(!isr.iter().any(|node| node.0 == away), "40 MB came in {:?}", began.elapsed());
     assert_eq!(configs::set(&cluster, asked, BROKER, "", (rate, "1000000000")), (0, String::new()));
     cluster.wait_isr("behind", 0, &[1, 2, 3]);
+}
+
+/// Creates `orders` on brokers 1 to 3, with the throttles that a reassignment leaves if it is never verified.
+fn topic_with_forgotten_throttle(cluster: &Cluster, rate: &str) {
+    let replicas = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+    cluster.create_topic_on("orders", &[1, 2, 3], &replicas.map(|key| (key, "*")));
+    for key in ["leader.replication.throttled.rate", "follower.replication.throttled.rate"] {
+        assert_eq!(configs::set(cluster, 1, BROKER, "", (key, rate)), (0, String::new()));
+    }
+}
+
+fn is_in_isr(cluster: &Cluster, broker: i32) -> Option<bool> {
+    let metadata = cluster.metadata_of(1, Some("orders"))?;
+    Some(metadata.topics.first()?.partitions.first()?.isr_nodes.iter().any(|it| it.0 == broker))
+}
+
+#[test]
+fn a_forgotten_throttle_does_not_delay_a_follower_after_a_short_pause() {
+    let cluster = Cluster::start(3);
+    topic_with_forgotten_throttle(&cluster, "1000");
+    let follower = if cluster.controller() == 3 { 2 } else { 3 };
+    cluster.pause(follower);
+    let batch = Batch::of([vec![b'x'; 1_000_000]]);
+    for _ in 0..10 {
+        cluster.wait_for("a write", |it| it.produce_to(1, "orders", 0, -1, &batch).filter(|it| it.error_code == 0));
+    }
+    cluster.wait_for("the follower to leave the ISR", |cluster| is_in_isr(cluster, follower).filter(|it| !it));
+    cluster.resume(follower);
+    cluster.wait_for("the follower to rejoin the ISR", |cluster| is_in_isr(cluster, follower).filter(|it| *it));
+}
+
+#[test]
+fn an_existing_replica_catches_up_although_producers_write_faster_than_its_throttle() {
+    // The throttles apply from this long after the follower has left the ISR.
+    let mut cluster = ClusterOptions::nodes(3).set("replica.lag.time.max.ms", 2000).start();
+    topic_with_forgotten_throttle(&cluster, "300000");
+    assert!(cluster.stop(3).success());
+    let batch = Batch::of([vec![b'x'; 200_000]]);
+    for _ in 0..20 {
+        cluster.produce("orders", 0, &batch);
+    }
+    cluster.start_node(3);
+    cluster.wait_for("the follower to rejoin the ISR", |cluster| {
+        cluster.produce("orders", 0, &batch);
+        // Up to 2 MB a second.
+        std::thread::sleep(Duration::from_millis(100));
+        is_in_isr(cluster, 3).filter(|it| *it)
+    });
 }

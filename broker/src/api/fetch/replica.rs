@@ -15,6 +15,8 @@ use crate::partition::fetch_set::{FollowerFlags, Round};
 
 /// The metadata generation (`record_versions`) from which followers accept pointers to diskless objects instead of records.
 const POINTERS_SINCE: u16 = 6;
+/// The replica id of a tool that reads from every replica, such as `kafka-replica-verification.sh`.
+pub(super) const DEBUGGING: i32 = -2;
 
 /// The broker id and broker epoch of the follower that fetches; none for a consumer.
 ///

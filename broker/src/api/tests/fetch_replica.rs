@@ -163,6 +163,14 @@ async fn a_throttled_replica_that_is_not_in_sync_is_sent_no_more_than_the_leader
         let configs = Configs::from([("leader.replication.throttled.replicas".to_owned(), "*".to_owned())]);
         let (replicas, isr) = (vec![node, 11, 12], vec![node]);
         let state = PartitionState { replicas, isr, leader: node, partition_epoch: 1, ..PartitionState::default() };
+        // Follower 11 is a new replica, and not one that has just left the ISR.
+        let before = PartitionState { replicas: vec![node, 12], ..state.clone() };
+        leader
+            .broker()
+            .topics
+            .change(|_| (vec![Record::PartitionChanged { id: TOPIC, partition: 0, state: before }], ()))
+            .unwrap();
+        let state = PartitionState { adding: vec![11], partition_epoch: 2, ..state };
         let alone = Record::PartitionChanged { id: TOPIC, partition: 0, state };
         let throttled = Record::TopicConfigsChanged { id: TOPIC, configs };
         leader.broker().topics.change(|_| (vec![alone, throttled], ())).unwrap();

@@ -31,3 +31,13 @@ fn only_the_backlog_counts_against_the_recovery_rate() {
     let counted = responses.map(|(produced, at)| allowance.excess(100, produced, Duration::from_secs(at)));
     assert_eq!(counted, [100, 70, 0, 50, 100]);
 }
+
+#[test]
+fn a_replica_skips_the_throttle_only_after_a_response_that_was_wholly_exempt() {
+    let mut allowance = Allowance::default();
+    let skips = [(100, 1000), (0, 1000), (100, 1250), (0, 1250), (100, 1250), (100, 1250)].map(|(sent, produced)| {
+        allowance.excess(sent, produced, Duration::ZERO);
+        allowance.covers_last_response()
+    });
+    assert_eq!(skips, [false, false, true, true, true, false]);
+}

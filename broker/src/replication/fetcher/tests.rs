@@ -15,7 +15,8 @@ use super::*;
 use crate::testing::{TestBroker, damage, on_full_disk};
 
 async fn broker_with(configs: &[(&str, &str)]) -> (TestBroker, Key, Followed) {
-    broker_and_topic(&[("follower.replication.throttled.rate", "1")], configs).await
+    // The throttle applies as soon as the replica has left the ISR.
+    broker_and_topic(&[("follower.replication.throttled.rate", "1"), ("replica.lag.time.max.ms", "0")], configs).await
 }
 
 /// Starts a broker with `settings`, and creates a topic with `configs`.

@@ -427,6 +427,7 @@ impl LedPartition {
         let consumer = ConsumerRead {
             read_committed: active.read_committed,
             may_use_follower: false,
+            is_debugging: false,
             rack: None,
             is_isolated: false,
         };

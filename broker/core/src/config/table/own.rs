@@ -382,7 +382,7 @@ pub(super) const RUN_TIME_DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Bytes per second that this broker may receive for the replicas named in \
-         follower.replication.throttled.replicas.",
+         follower.replication.throttled.replicas. New records count only for a replica that is being added.",
     )
     .internal(),
     row(
@@ -393,7 +393,7 @@ pub(super) const RUN_TIME_DEFS: &[Def] = &[
         Medium,
         ClusterWide,
         "Bytes per second that this broker may send to followers outside the ISR, for the replicas named in \
-         leader.replication.throttled.replicas.",
+         leader.replication.throttled.replicas. New records count only for a replica that is being added.",
     )
     .internal(),
     row(
