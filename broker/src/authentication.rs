@@ -7,7 +7,8 @@
 //! - `scram_sessions`: the connections of each SCRAM user; `node_credentials`: the credentials that cannot be removed.
 //! - [`keys`]: the public keys that verify OAUTHBEARER tokens; `tasks::key_refresh` reloads them.
 //! - `http`: the same credentials in the Schema Registry's requests.
-//! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded.
+//! - `bootstrap`, `confirm`: the SCRAM users that are accepted before the metadata is loaded. `own_credential`: the password that
+//!   is also accepted while the stored metadata may be outdated.
 //!
 //! `tasks::credential_upkeep` maintains users and tokens on the active controller.
 //!
@@ -21,6 +22,7 @@
 //!
 //! - Missing metadata grants nothing. A controller without metadata serves only super users, and accepts a user of
 //!   `--add-scram` only with evidence that its password is current (`authentication/bootstrap.rs`).
+//! - A node that has caught up accepts only the SCRAM credentials in its metadata. Earlier sessions last at most 10 s.
 //! - Publishing the removal of a SCRAM credential closes the connections that used it. A user's delegation tokens are removed in
 //!   the same command as its last credential, and their connections are closed too. A password change closes nothing.
 
@@ -30,6 +32,7 @@ mod http;
 pub(crate) mod keys;
 pub(crate) mod login;
 pub(crate) mod node_credentials;
+mod own_credential;
 mod scram_credentials;
 mod scram_sessions;
 pub(crate) mod scram_users;
@@ -60,6 +63,7 @@ pub(crate) use bootstrap::MetadataState;
 use keys::KeySet;
 pub(crate) use login::Barred;
 pub(crate) use login::{Authenticated, Login};
+use own_credential::OwnCredential;
 use scram_credentials::Seen;
 use scram_sessions::ScramSessions;
 use tokens::Tokens;
@@ -73,6 +77,7 @@ pub struct Authentication {
     /// What the metadata will be with them.
     first: Access,
     bootstrap_users: BootstrapUsers,
+    pub(crate) own_credential: OwnCredential,
     metadata_state: Mutex<MetadataState>,
     /// This controller has found no stored metadata, and has not caught up yet.
     started_empty: AtomicBool,
@@ -142,6 +147,7 @@ impl Authentication {
             first_users: config.sasl.first_users.clone(),
             first,
             bootstrap_users: BootstrapUsers::new(&config.sasl),
+            own_credential: OwnCredential::new(&config.sasl),
             metadata_state: Mutex::new(MetadataState::Current),
             started_empty: AtomicBool::new(false),
             authorizer: Authorizer::of(config),

@@ -365,6 +365,9 @@ impl Broker {
     fn secure_controller_listeners(&self) -> Result<(), NoTls> {
         let has_metadata = self.topics.wait_published() > 0;
         self.set_metadata_state(if has_metadata { MetadataState::Stored } else { MetadataState::Missing });
+        if !self.cluster.is_alone() {
+            self.authentication.own_credential.accept();
+        }
         let config = self.config();
         let dialled = config.controller_listener_name();
         self.tls.restore(&config, |listener| listener == dialled || self.serving(listener) == Serving::Controller)

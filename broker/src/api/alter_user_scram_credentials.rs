@@ -2,8 +2,9 @@
 //! password: it is never sent.
 //!
 //! Unlike Kafka, this rejects the deletion of a credential that a node authenticates with, and deletes a removed user's tokens.
+//! A change of such a credential succeeds with a warning as its message.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use jackdaw_protocol::messages::{
@@ -17,6 +18,10 @@ use super::errors::{self, Failure};
 use super::shared::response_budget::Room;
 use super::{Context, Forwarded, Handler, Reply};
 use crate::authentication::scram_users::{self, NotAltered, ScramChange};
+
+const USED_BY_NODES: &str = "nodes of the cluster authenticate with this credential. If the password is new, they cannot reconnect \
+                             until all have restarted with it. To avoid that, set the old password again, and move the nodes to \
+                             a second user";
 
 impl Handler for AlterUserScramCredentialsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterUserScramCredentialsResponse> {
@@ -43,7 +48,19 @@ impl Handler for AlterUserScramCredentialsRequest {
         Reply::Now(match changed {
             Ok(results) => {
                 tell(ctx, &self, &results);
-                let results = results.into_iter().map(|(user, altered)| result(user, altered.err().map(failure)));
+                let image = broker.topics.image();
+                let of_nodes = self.upsertions.iter().filter(|one| {
+                    let is_used = |it| broker.authentication.is_node_credential(&config, &image, &one.name, it);
+                    scram_users::mechanism(one.mechanism).is_some_and(is_used)
+                });
+                let of_nodes: BTreeSet<&str> = of_nodes.map(|one| one.name.as_str()).collect();
+                let results = results.into_iter().map(|(user, altered)| {
+                    if altered.is_ok() && of_nodes.contains(user.as_str()) {
+                        tracing::warn!(user, "a SCRAM credential was set: {USED_BY_NODES}");
+                        return result(user, None).with_error_message(Some(StrBytes::from_static_str(USED_BY_NODES)));
+                    }
+                    result(user, altered.err().map(failure))
+                });
                 AlterUserScramCredentialsResponse::default().with_results(results.collect())
             }
             Err(error) => {

@@ -16,9 +16,10 @@ use jackdaw_security::text::escape;
 use parking_lot::Mutex;
 
 use super::confirm::NO_METADATA;
+use super::own_credential::{INVALID_CREDENTIALS, NOT_CAUGHT_UP};
 use super::scram_credentials::Claim;
 use super::scram_sessions::ScramSession;
-use super::{Authentication, EnabledMechanism, ListenerAuth};
+use super::{Authentication, EnabledMechanism, ListenerAuth, MetadataState};
 use crate::authorizer::shown;
 
 /// A re-authentication that follows another one sooner is rejected: it could only keep the broker busy.
@@ -114,8 +115,8 @@ enum State {
     Verified(Result<kerberos::Step, String>),
     /// The ticket is valid, and the security layer is being negotiated.
     Negotiating(kerberos::Exchange),
-    /// The client has to prove what it claims.
-    Challenged(Box<Challenged>, Claim, ScramSession),
+    /// The client has to prove what it claims, for either credential.
+    Challenged(Box<(Challenged, Option<Challenged>)>, Claim, ScramSession),
     /// The client has received the reason for rejecting its bearer token, and must acknowledge it.
     Rejecting(Refusal),
     /// Another mechanism than before: the next token is refused.
@@ -286,7 +287,9 @@ impl Login {
             State::Negotiating(exchange) => kerberos_step(exchange.step(token)),
             State::Challenged(challenged, claim, session) => {
                 scram_session = Some(session);
-                challenged.finish(token).map(|answer| Step::Done(claim, answer))
+                let (stored, own) = *challenged;
+                let proof = stored.finish(token).or_else(|refusal| own.map_or(Err(refusal), |own| own.finish(token)));
+                proof.map(|answer| Step::Done(claim, answer))
             }
         };
         match step {
@@ -326,11 +329,15 @@ impl Login {
         };
         let during = if again { "re-authentication" } else { "authentication" };
         let is_scram = Mechanism::from_name(mechanism).and_then(Mechanism::hash).is_some();
-        let hint = if is_scram && authentication.started_empty.load(Ordering::Relaxed) { NO_METADATA } else { "" };
+        let hint = if is_scram && authentication.started_empty.load(Ordering::Relaxed) {
+            NO_METADATA
+        } else if is_scram && authentication.metadata_state() != MetadataState::Current {
+            NOT_CAUGHT_UP
+        } else {
+            ""
+        };
         let usual = || {
-            format!(
-                "Authentication failed during {during} due to invalid credentials with SASL mechanism {mechanism}{hint}"
-            )
+            format!("Authentication failed during {during} {INVALID_CREDENTIALS} with SASL mechanism {mechanism}{hint}")
         };
         NotTaken::Refused(refusal.told.unwrap_or_else(usual))
     }
@@ -415,9 +422,11 @@ impl EnabledMechanism {
         let hello = Hello::parse(token)?;
         let mechanism = self.accepted.mechanism;
         let (session, access) = authentication.scram_sessions.begin(connection, mechanism, &hello.name, hello.is_token);
-        let (credential, claim) = authentication.credential(&access, mechanism, hash, &hello);
-        let (challenged, challenge) = hello.challenge(hash, credential, &fresh_nonce());
-        Ok(Step::Continue(State::Challenged(Box::new(challenged), claim, session), challenge))
+        let (credential, own, claim) = authentication.credential(&access, mechanism, hash, &hello);
+        let nonce = fresh_nonce();
+        let own = own.map(|own| hello.clone().challenge(hash, own, &nonce).0);
+        let (stored, challenge) = hello.challenge(hash, credential, &nonce);
+        Ok(Step::Continue(State::Challenged(Box::new((stored, own)), claim, session), challenge))
     }
 
     pub(super) fn check_token(&self, rules: &TokenRules, text: &str, now_ms: i64) -> Result<jwt::Token, Invalid> {

@@ -47,14 +47,14 @@ pub(super) struct Claim {
 
 impl Authentication {
     /// The credential that a client must prove to know. That of a user who does not exist looks like any other, and nobody
-    /// can prove to know it.
+    /// can prove to know it. The second credential, which has the same salt, is accepted too.
     pub(super) fn credential(
         &self,
         access: &Access,
         mechanism: Mechanism,
         hash: Hash,
         hello: &Hello,
-    ) -> (Credential, Claim) {
+    ) -> (Credential, Option<Credential>, Claim) {
         let state = self.metadata_state();
         let (credential, mut claim) = match (hello.is_token, state) {
             // The beginning of the metadata's history may hold a token that was removed later.
@@ -66,7 +66,9 @@ impl Authentication {
             let provisional = self.clock.now_ms().saturating_add(PROVISIONAL_SESSION_MS);
             claim.until_ms = Some(claim.until_ms.map_or(provisional, |until| until.min(provisional)));
         }
-        (credential, claim)
+        let own =
+            (state == MetadataState::Stored).then(|| self.own_credential.with_salt_of(&credential, mechanism, hello));
+        (credential, own.flatten(), claim)
     }
 
     /// The cluster's users: those of `--add-scram` until it has any.

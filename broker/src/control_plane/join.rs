@@ -359,8 +359,11 @@ pub(crate) async fn controller_version(broker: &Broker) -> Option<u64> {
     let (host, port) = host_and_port(controller.address.as_deref()?)?;
     let node = ControllerNode { id: controller.id, host: host.to_owned(), port };
     // The connection is kept, so a retry can use it if this attempt times out while connecting.
-    let who = identify(&broker.channel.controller_for(QUORUM_KEY, &node), REQUEST_TIMEOUT).await.ok()?;
-    who.active.then_some(who.version)
+    let who = identify(&broker.channel.controller_for(QUORUM_KEY, &node), REQUEST_TIMEOUT).await;
+    let own_credential = &broker.authentication.own_credential;
+    let version = who.inspect_err(|error| own_credential.note_failure(error)).ok().filter(|it| it.active)?.version;
+    own_credential.accept();
+    Some(version)
 }
 
 /// Waits until this node's metadata has reached the version that the active controller first reports. Also returns if

@@ -9,6 +9,7 @@ mod command_config;
 mod deployed;
 mod group_shares;
 mod mirror;
+mod node_password;
 mod quota;
 mod sasl;
 mod schemas;

@@ -239,15 +239,17 @@ pub fn deletion_request(name: &str, mechanism: Mechanism) -> AlterUserScramCrede
     AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion])
 }
 
-/// Sends a change of one user, and checks its result.
+/// Sends a change of one user, and checks its result. Returns the broker's warning, if it has one.
 pub async fn send(
     controller: &Connection,
     name: &str,
     request: &AlterUserScramCredentialsRequest,
-) -> Result<(), ClientError> {
+) -> Result<Option<String>, ClientError> {
     let what = format!("user {}", output::visible(name));
     let results = controller.send(request).await?.results;
-    results.iter().try_for_each(|it| ClientError::check(&what, it.error_code, it.error_message.as_deref()))
+    results.iter().try_for_each(|it| ClientError::check(&what, it.error_code, it.error_message.as_deref()))?;
+    let warning = results.iter().find_map(|it| it.error_message.as_deref()).filter(|it| !it.is_empty());
+    Ok(warning.map(|it| format!("warning: {what}: {}", output::visible(it))))
 }
 
 /// Changes each way to log in by a request of its own: one request may change a user once.
@@ -263,6 +265,7 @@ async fn alter(
     for mechanism in mechanisms {
         let (shown, way) = (output::visible(name), mechanism.name());
         let sent = send(&controller, name, &request(*mechanism)).await;
+        let sent = sent.map(|warning| warning.iter().for_each(|it| output::complain(it)));
         let entry = json!({"user": name, "mechanism": way, "result": done});
         let sent =
             sent.map_err(CliError::from).and_then(|()| report.done(format!("{done} user {shown}: {way}"), entry));
