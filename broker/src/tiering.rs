@@ -100,6 +100,7 @@ pub fn store_config(config: &Config) -> Option<StoreConfig> {
         access_key: settings.access_key_id.clone(),
         secret_key: config.remote.secret_access_key().map(str::to_owned),
         timeout: Duration::from_millis(settings.request_timeout_ms),
+        retries_until_deadline: false,
     })
 }
 

@@ -187,6 +187,11 @@ impl MockS3 {
         self.state.lock().requests[op as usize]
     }
 
+    /// The number of entries that listings have returned.
+    pub fn listed_entries(&self) -> usize {
+        self.state.lock().bucket.listed_entries
+    }
+
     /// The number of times that a fault was applied to a request.
     pub fn faults_applied(&self) -> u64 {
         self.state.lock().faults_applied

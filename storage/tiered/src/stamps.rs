@@ -1,7 +1,11 @@
 //! The objects `stamps/OWNER-TOKEN/SEQUENCE`, with which an owner renews its claim. Each holds a random number and is created
 //! conditionally, so of two copies of a cluster only one can continue the sequence.
+//!
+//! In a bucket with versioning, each deleted stamp leaves a delete marker, which a listing has to scan. So listings begin near a
+//! sequence number that the caller knows.
 
 use bytes::Buf;
+use futures_util::future::join_all;
 use uuid::Uuid;
 
 use crate::layout::envelope::decode;
@@ -10,6 +14,8 @@ use crate::{Error, Listed, Result, Store, seal};
 const MAGIC: [u8; 4] = *b"JDSP";
 /// More than one, so that stamps whose deletion failed are deleted later.
 const DELETED_AT_ONCE: usize = 4;
+/// How many sequence numbers before the known one a listing includes.
+const LISTED_BEFORE: u64 = 16;
 
 /// The stamps of one owner.
 pub struct Stamps<'a> {
@@ -23,9 +29,13 @@ impl<'a> Stamps<'a> {
         Stamps { store, dir: format!("stamps/{number}-{token}") }
     }
 
-    /// The highest sequence number.
-    pub async fn latest(&self) -> Result<Option<u64>> {
-        Ok(self.list().await?.into_iter().max())
+    /// The highest sequence number. `expected` only makes the listing faster, unless it is far too high.
+    pub async fn latest(&self, expected: Option<u64>) -> Result<Option<u64>> {
+        let from = expected.map_or(0, |it| it.saturating_sub(LISTED_BEFORE));
+        match self.list(from).await?.into_iter().max() {
+            None if from > 0 => Ok(self.list(0).await?.into_iter().max()),
+            latest => Ok(latest),
+        }
     }
 
     /// The object of the highest sequence number.
@@ -48,20 +58,28 @@ impl<'a> Stamps<'a> {
             Err(error) => return Err(error),
         }
         // The creation also succeeds if another writer has used this number and has deleted its stamp since.
-        let listed = self.list().await?;
+        let from = sequence.saturating_sub(LISTED_BEFORE);
+        let listed = self.list(from).await?;
         if listed.iter().any(|other| *other > sequence) {
             return Ok(false);
         }
-        // The preceding stamp stays, so that a concurrent listing finds at least one.
-        for old in listed.into_iter().filter(|old| sequence - old > 1).take(DELETED_AT_ONCE) {
-            let (store, key) = (self.store.clone(), self.key(old));
-            self.store.spawn(async move { store.delete(&key).await });
-        }
+        let (store, dir) = (self.store.clone(), self.dir.clone());
+        self.store.spawn(async move {
+            let stamps = Stamps { store: &store, dir };
+            // If the first stamp of the range still exists, deletions have failed for long, and earlier ones exist too.
+            let listed = if from > 0 && listed.contains(&from) { stamps.list(0).await? } else { listed };
+            // The preceding stamp stays, so that a concurrent listing finds at least one.
+            let old = listed.into_iter().filter(|old| sequence.saturating_sub(*old) > 1).take(DELETED_AT_ONCE);
+            let keys: Vec<String> = old.map(|old| stamps.key(old)).collect();
+            join_all(keys.iter().map(|key| store.delete(key))).await.into_iter().collect::<Result<()>>()
+        });
         Ok(true)
     }
 
-    async fn list(&self) -> Result<Vec<u64>> {
-        let listed = self.store.list(&self.dir).await?;
+    /// The sequence numbers from `from` on, and possibly earlier ones.
+    async fn list(&self, from: u64) -> Result<Vec<u64>> {
+        let after = from.checked_sub(1).map(|it| self.key(it));
+        let listed = self.store.list_after(&self.dir, after.as_deref()).await?;
         Ok(listed.iter().filter_map(|object| object.key.rsplit('/').next()?.parse().ok()).collect())
     }
 
@@ -69,3 +87,6 @@ impl<'a> Stamps<'a> {
         format!("{}/{sequence:020}", self.dir)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -225,10 +225,19 @@ impl Store {
 
     /// Lists the objects under `dir` recursively, sorted by key. The deadline applies to each page of the listing.
     pub async fn list(&self, dir: &str) -> Result<Vec<Listed>> {
+        self.list_after(dir, None).await
+    }
+
+    /// [`Store::list`] from the key after `after` on. Some stores also return earlier keys.
+    pub(crate) async fn list_after(&self, dir: &str, after: Option<&str>) -> Result<Vec<Listed>> {
         let (store, path, name) = (self.clone(), self.path(dir)?, format!("{dir}/"));
+        let after = after.map(|key| self.path(key)).transpose()?;
         self.run(dir, async move {
             store.count(Request::List);
-            let mut objects = store.shared.client.list(Some(&path));
+            let mut objects = match &after {
+                Some(after) => store.shared.client.list_with_offset(Some(&path), after),
+                None => store.shared.client.list(Some(&path)),
+            };
             let mut listed = Vec::new();
             while let Some(object) =
                 store.attempt(&name, Request::List, async { objects.next().await.transpose() }).await?

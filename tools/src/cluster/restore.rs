@@ -315,7 +315,8 @@ fn missing_objects(contents: &Contents) -> Option<String> {
 
 /// The object store of a configuration from [`load_config`].
 pub(crate) fn open_store(config: &Config) -> Result<Store, CliError> {
-    let store = store_config(config).ok_or_else(|| CliError::Usage("the URL of the bucket is empty".to_owned()))?;
+    let mut store = store_config(config).ok_or_else(|| CliError::Usage("the URL of the bucket is empty".to_owned()))?;
+    store.retries_until_deadline = true;
     Store::open(&store).map_err(failed)
 }
 

@@ -64,6 +64,7 @@ struct Object {
 #[derive(Default)]
 pub(super) struct Bucket {
     pub(super) ignores_conditions: bool,
+    pub(super) listed_entries: usize,
     objects: BTreeMap<String, Object>,
     /// The parts of each multipart upload, by number.
     uploads: HashMap<String, BTreeMap<u32, Bytes>>,
@@ -173,12 +174,15 @@ impl Bucket {
         response
     }
 
-    fn list(&self, request: &S3Request) -> Response<Bytes> {
+    fn list(&mut self, request: &S3Request) -> Response<Bytes> {
         let prefix = request.parameter("prefix").unwrap_or("");
-        let from = request.parameter("continuation-token").unwrap_or(prefix);
+        let from = match (request.parameter("continuation-token"), request.parameter("start-after")) {
+            (None, Some(after)) if after >= prefix => Bound::Excluded(after),
+            (token, _) => Bound::Included(token.unwrap_or(prefix)),
+        };
         let (mut objects, mut directories, mut next) = (String::new(), String::new(), String::new());
         let (mut entries, mut last_directory) = (0, None);
-        let range = self.objects.range::<str, _>((Bound::Included(from), Bound::Unbounded));
+        let range = self.objects.range::<str, _>((from, Bound::Unbounded));
         for (key, object) in range.take_while(|(key, _)| key.starts_with(prefix)) {
             let slash = request.parameter("delimiter").and_then(|_| key[prefix.len()..].find('/'));
             let directory = slash.map(|slash| &key[..=prefix.len() + slash]);
@@ -202,6 +206,7 @@ impl Bucket {
                 }
             }
         }
+        self.listed_entries += entries;
         xml("ListBucketResult", &format!("{objects}{directories}{next}"))
     }
 }

@@ -1,5 +1,6 @@
 //! The settings of a store, and the client that they select.
 
+use std::error::Error as _;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,10 +28,13 @@ pub struct StoreConfig {
     pub region: Option<String>,
     /// The access key id for S3, or the storage account for Azure.
     pub access_key: Option<String>,
-    /// The secret access key for S3, the account key for Azure, or the JSON key of a service account for Google.
+    /// The secret access key for S3, the account key for Azure, or for Google the JSON key of a service account or its path.
     pub secret_key: Option<String>,
     /// The deadline of one request, including its retries. Uploads of more than 1 MiB get eight times as long.
     pub timeout: Duration,
+    /// Whether a failed request is retried until its deadline, and not only a few times. A command needs that, because a failure
+    /// ends it. A broker reports the failure early, and repeats its work later.
+    pub retries_until_deadline: bool,
 }
 
 impl fmt::Debug for StoreConfig {
@@ -61,7 +65,15 @@ impl StoreConfig {
     /// The settings for `url`, with a deadline of 30 s.
     pub fn new(url: impl Into<String>) -> StoreConfig {
         let timeout = Duration::from_secs(30);
-        StoreConfig { url: url.into(), endpoint: None, region: None, access_key: None, secret_key: None, timeout }
+        StoreConfig {
+            url: url.into(),
+            endpoint: None,
+            region: None,
+            access_key: None,
+            secret_key: None,
+            timeout,
+            retries_until_deadline: false,
+        }
     }
 
     /// Checks the settings without any IO.
@@ -146,7 +158,10 @@ impl StoreConfig {
 
     fn google(&self, bucket: &str) -> Result<Arc<dyn ObjectStore>> {
         let mut builder = match &self.secret_key {
-            Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
+            Some(key) if key.contains('{') => {
+                GoogleCloudStorageBuilder::new().with_service_account_key(escape_line_breaks(key))
+            }
+            Some(path) => GoogleCloudStorageBuilder::new().with_service_account_path(path),
             None => GoogleCloudStorageBuilder::from_env(),
         };
         if let Some(endpoint) = &self.endpoint {
@@ -160,6 +175,13 @@ impl StoreConfig {
             // The JSON parser's message can quote the private key.
             Err(error) if error.to_string().contains("invalid type") => {
                 Err(self.unusable("the credentials are not the JSON key of a service account"))
+            }
+            // The client's message has the path, which may be a secret of another kind.
+            Err(error) if self.secret_key.is_some() && error.to_string().contains("open service account file") => {
+                let cause = std::iter::successors(error.source(), |it| (*it).source()).last().unwrap_or(&error);
+                Err(self.unusable(format!(
+                    "the secret key is neither the JSON key of a service account nor the path of a readable file: {cause}"
+                )))
             }
             Err(error) => Err(self.build_error(&error)),
         }
@@ -190,7 +212,8 @@ impl StoreConfig {
     fn retry(&self) -> RetryConfig {
         let backoff =
             BackoffConfig { init_backoff: Duration::from_millis(50), max_backoff: Duration::from_secs(2), base: 3.0 };
-        RetryConfig { backoff, max_retries: 4, retry_timeout: self.timeout / 4 * 3 }
+        let max_retries = if self.retries_until_deadline { usize::MAX } else { 4 };
+        RetryConfig { backoff, max_retries, retry_timeout: self.timeout / 4 * 3 }
     }
 
     fn http_options(&self) -> Vec<(ClientConfigKey, String)> {
@@ -220,6 +243,14 @@ pub(super) fn check_s3_variables(builder: &AmazonS3Builder, has_keys: bool) -> R
     ];
     let Some((name, _)) = variables.into_iter().find(|(_, is_invalid)| *is_invalid) else { return Ok(()) };
     Err(Error::Config(format!("the environment variable {name} is invalid: check it for spaces and line breaks")))
+}
+
+/// Restores the `\n` in the strings of a JSON key, which the parser of a properties file has turned into line breaks.
+fn escape_line_breaks(json: &str) -> String {
+    // No value of a key contains a quote, so every second part is a string.
+    let escape =
+        |(index, part): (usize, &str)| if index % 2 == 1 { part.replace('\n', "\\n") } else { part.to_owned() };
+    json.split('"').enumerate().map(escape).collect::<Vec<_>>().join("\"")
 }
 
 fn is_name(text: &str) -> bool {

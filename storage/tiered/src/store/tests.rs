@@ -73,6 +73,20 @@ async fn google_and_azure_use_the_configured_endpoint_and_keys() {
     }
 }
 
+#[tokio::test]
+async fn a_google_key_is_accepted_as_a_file_and_as_a_properties_file_yields_it() {
+    let (s3, file) = (MockS3::start().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    let key = "{\n\"private_key\": \"a\\nb\\n\",\n\"private_key_id\": \"\", \"client_email\": \"\", \"disable_oauth\": true}\n";
+    std::io::Write::write_all(&mut file.as_file(), key.as_bytes()).unwrap();
+    let open =
+        |key| Store::open(&StoreConfig { url: "gs://bucket/prefix".to_owned(), secret_key: Some(key), ..s3.config() });
+    for key in [key.to_owned(), key.replace("\\n", "\n"), file.path().display().to_string()] {
+        open(key).unwrap().put("key", Bytes::new()).await.unwrap();
+    }
+    let error = open("hunter2".to_owned()).err().unwrap().to_string();
+    assert!(error.contains("readable file: No such file") && !error.contains("hunter2"), "{error}");
+}
+
 #[test]
 fn invalid_settings_are_rejected_without_showing_secrets() {
     for url in ["s3://b", "s3://b/p/q/", "gs://b/p", "az://c/p", "file:///var/tiered"] {
@@ -128,6 +142,17 @@ async fn a_lasting_fault_is_reported_with_its_cause_until_a_request_succeeds() {
     s3.heal();
     store.put("key", Bytes::new()).await.unwrap();
     assert_eq!((store.stats().errors, store.stats().last_error), (2, None));
+}
+
+#[tokio::test]
+async fn a_command_retries_until_the_deadline_and_then_reports_the_cause() {
+    let s3 = MockS3::start().unwrap();
+    let config = StoreConfig { retries_until_deadline: true, ..s3.config() };
+    s3.inject_times(Op::Put, "", Fault::Throttle, 6);
+    Store::open(&config).unwrap().put("key", Bytes::new()).await.unwrap();
+    s3.inject(Op::Get, "", Fault::Throttle);
+    let store = Store::open(&StoreConfig { timeout: Duration::from_secs(10), ..config }).unwrap();
+    assert!(store.get("key").await.unwrap_err().to_string().contains("SlowDown"));
 }
 
 #[tokio::test]

@@ -9,11 +9,14 @@ use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::commands::{self, Ended};
 use jackdaw_test_support::messages::{GroupId, OffsetFetchRequest};
 use jackdaw_test_support::{Broker, Client, Options, requests, transactions};
+use jackdaw_tiered::mock::{Fault, MockS3, Op};
+use jackdaw_tiered::store_settings;
 use serde_json::Value;
 use tempfile::TempDir;
 
 use super::support::{
     Bucket, EARLIEST, TIERED, assert_history, fill, listed, tiered_topic, until, wait_local_start, wait_tiered,
+    with_store,
 };
 
 const CHECKPOINTS: (&str, &str) = ("remote.log.checkpoint.interval.ms", "20");
@@ -343,4 +346,19 @@ fn a_recovered_head_below_the_local_start_names_the_trim_that_resumes_uploads() 
     requests::delete_records(client, "orders", 0, local_start);
     wait_local_start(client, "orders", 0, 85);
     assert_history(client, "orders", 0, local_start..100);
+}
+
+#[test]
+fn throttling_by_the_store_does_not_end_a_restore() {
+    let s3 = MockS3::start().unwrap();
+    let mut old = with_store(options(&Bucket::new()), &s3).start();
+    old.wait_for("a checkpoint", || s3.keys().iter().any(|key| key.contains("checkpoints/")));
+    old.kill();
+    // More responses than a broker's request has attempts.
+    s3.inject_times(Op::Get, "checkpoints/", Fault::Throttle, 8);
+    let (mut command, dir) = (Command::new(binary()), TempDir::new().unwrap());
+    command.args(["cluster", "restore", "--yes", "--fence-running-cluster", "--from", &s3.config().url]);
+    command.args(store_settings::lines(&s3.config()).iter().map(|it| format!("--override={it}")));
+    commands::run(command.arg("--data-dir").arg(dir.path()), "").expect(0);
+    assert_eq!(s3.faults_applied(), 8);
 }

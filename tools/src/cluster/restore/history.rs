@@ -102,14 +102,15 @@ async fn renews_claim(store: &Store, claim: Claim, interval_ms: u64) -> Result<b
         return Ok(false);
     }
     let stamps = Stamps::of(store, claim.number, claim.token);
-    let (first, deadline_ms) = (stamps.latest().await.map_err(failed)?, ownership::renewal_deadline_ms(interval_ms));
+    let (first, deadline_ms) =
+        (stamps.latest(None).await.map_err(failed)?, ownership::renewal_deadline_ms(interval_ms));
     if output::is_interactive() {
         output::complain(&format!("checking for {} s that the bucket's owner has stopped", deadline_ms.div_ceil(1000)));
     }
     // A timeout would take a slow store for a stopped owner.
     for _ in 0..Duration::from_millis(deadline_ms).as_millis().div_ceil(POLL.as_millis()) {
         tokio::time::sleep(POLL).await;
-        if stamps.latest().await.map_err(failed)? > first {
+        if stamps.latest(first).await.map_err(failed)? > first {
             return Ok(true);
         }
     }

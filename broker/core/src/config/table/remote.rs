@@ -327,7 +327,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "Jackdaw only. The S3 secret access key, the Azure account key, or the JSON key of a Google service account.",
+        "Jackdaw only. The S3 secret access key, the Azure account key, or the JSON key of a Google service account or \
+         the path of its file.",
     ),
     row(
         "remote.log.storage.request.timeout.ms",

@@ -92,7 +92,8 @@ async fn follows_owner(
         return Ok(false);
     }
     let Some((_, first)) = first_stamp.filter(|(of, _)| *of == owner) else {
-        let latest = Stamps::of(tiering.remote.store(), owner.number, owner.token).latest().await;
+        let known = stamps::current(&image).map(|stamp| stamp.sequence);
+        let latest = Stamps::of(tiering.remote.store(), owner.number, owner.token).latest(known).await;
         *first_stamp = Some((owner, latest.map_err(|error| error.to_string())?.unwrap_or(0)));
         return Ok(false);
     };

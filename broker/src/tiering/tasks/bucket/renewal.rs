@@ -79,13 +79,14 @@ pub(crate) async fn renew(broker: &Arc<Broker>, tiering: &Tiering, owner: Owner)
 
 /// Whether the bucket has a stamp that this node's metadata lacks: the node lags, or a copy has overtaken its cluster.
 pub(crate) async fn is_behind(broker: &Broker, store: &Store, owner: Owner) -> Result<bool, Error> {
-    let latest = Stamps::of(store, owner.number, owner.token).latest().await?;
-    Ok(latest > stamps::current(broker.topics.quorum().catalog().image()).map(|stamp| stamp.sequence))
+    let known = || stamps::current(broker.topics.quorum().catalog().image()).map(|stamp| stamp.sequence);
+    let latest = Stamps::of(store, owner.number, owner.token).latest(known()).await?;
+    Ok(latest > known())
 }
 
 /// Whether `stamp` is the bucket's latest, after completing a renewal that was interrupted.
 async fn settle(stored: &Stamps<'_>, stamp: Option<Stamp>) -> Result<bool, Error> {
-    let latest = stored.latest().await?;
+    let latest = stored.latest(stamp.map(|stamp| stamp.sequence)).await?;
     let Some(stamp) = stamp else { return Ok(latest.is_none()) };
     match latest {
         Some(latest) if latest == stamp.sequence => Ok(stored.nonce(latest).await? == stamp.nonce),
