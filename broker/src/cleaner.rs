@@ -18,6 +18,7 @@ use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::config::{Config, protection};
+use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::{backups, names};
 use jackdaw_storage::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Log, LogDir, Pace};
 use parking_lot::{Condvar, Mutex};
@@ -45,7 +46,7 @@ pub struct CleanerStats {
     pub segment_bytes_before: AtomicU64,
     /// Bytes that these have after.
     pub segment_bytes_after: AtomicU64,
-    /// Partitions that are left alone since a round of them failed.
+    /// Partitions whose last round failed.
     pub uncleanable_partitions: AtomicU64,
     /// The share of cleanable bytes of the dirtiest log, in percent, when last looked at.
     pub max_dirty_percent: AtomicU64,
@@ -57,6 +58,8 @@ struct Work {
     workers: usize,
     busy: HashSet<TopicPartition>,
     uncleanable: HashMap<TopicPartition, Weak<Log>>,
+    /// The uncleanable partitions that only lack disk space. They are retried.
+    short_of_space: HashSet<TopicPartition>,
 }
 
 /// The cleaner's state, shared by its workers.
@@ -96,9 +99,14 @@ impl Drop for WorkerEnd<'_> {
 /// One worker: round after round, until nothing is due.
 fn work(cleaner: &Cleaner) {
     let mut memory = memory(&cleaner.config.load());
-    // Given up for now; the next worker tries them again.
-    let mut tried = HashSet::new();
+    // The logs that are retried after the next backoff, also if this worker stays busy.
+    let (mut tried, mut tried_at) = (HashSet::new(), Duration::ZERO);
     while !cleaner.stopping.load(Ordering::Acquire) {
+        let backoff = Duration::from_millis(cleaner.config.load().log_cleaner_backoff_ms).max(limits::CLEANER_REST_MIN);
+        if cleaner.clock.monotonic() - tried_at > backoff {
+            tried.clear();
+        }
+        let tried_before = tried.len();
         let batch = cleaner.take_batch(&tried);
         let Some(dir) = batch.first().map(|due| due.dir.clone()) else { return };
         let logs: Vec<_> = batch.iter().map(|due| due.log.clone()).collect();
@@ -119,6 +127,9 @@ fn work(cleaner: &Cleaner) {
         if let Err(error) = dir.end_compactions() {
             tracing::warn!(dir = %dir.path().display(), %error, "cannot write the cleaner checkpoint; retrying later");
             tried.extend(logs.iter().map(|log| key_of(log)));
+        }
+        if tried.len() > tried_before {
+            tried_at = cleaner.clock.monotonic();
         }
     }
 }
@@ -149,6 +160,11 @@ impl Cleaner {
         for handle in self.dir_handles.iter().filter(|handle| handle.is_available()) {
             handle.dir().roll_overdue_segments(self.clock.now_ms());
         }
+    }
+
+    /// The partitions that `jackdaw_cleaner_uncleanable_partitions` counts.
+    pub(crate) fn uncleanable(&self) -> Vec<TopicPartition> {
+        self.work.lock().uncleanable.keys().cloned().collect()
     }
 
     /// Whether any log needs compaction. May block on a disk.
@@ -271,11 +287,8 @@ impl Cleaner {
 
     /// The logs that are due and have no worker, the dirtiest first.
     fn find_due(&self, tried: &HashSet<TopicPartition>) -> Vec<Due> {
-        let mut work = self.work.lock();
-        work.uncleanable.retain(|_, log| log.strong_count() > 0);
-        self.stats.uncleanable_partitions.store(work.uncleanable.len() as u64, Ordering::Relaxed);
-        drop(work);
         let now_ms = self.clock.now_ms();
+        self.forget_outdated_failures(now_ms);
         let (mut dirtiest, mut found) = (0.0f64, Vec::new());
         for dir in self.dir_handles.iter().filter(|handle| handle.is_available()).map(|handle| handle.dir()) {
             for log in dir.logs_to_compact().into_iter().filter(|log| !self.is_to_be_left_alone(log, tried)) {
@@ -289,6 +302,43 @@ impl Cleaner {
         self.stats.max_dirty_percent.store((dirtiest * 100.0) as u64, Ordering::Relaxed);
         found.sort_by(|one, other| other.dirty.ratio().total_cmp(&one.dirty.ratio()));
         found
+    }
+
+    /// Forgets the failures of deleted logs, and the lack of space of those that no longer need compaction.
+    fn forget_outdated_failures(&self, now_ms: i64) {
+        let retried = self.change_failures(|Work { uncleanable, short_of_space, .. }| {
+            uncleanable.retain(|_, log| log.strong_count() > 0);
+            short_of_space.retain(|key| uncleanable.contains_key(key));
+            Vec::from_iter(short_of_space.iter().filter_map(|key| uncleanable.get(key)?.upgrade()))
+        });
+        for log in retried {
+            if !self.candidate(&log, now_ms).is_some_and(|dirty| dirty.is_due(log.config().min_cleanable_dirty_ratio)) {
+                self.forget_failure(&log);
+            }
+        }
+    }
+
+    fn forget_failure(&self, log: &Log) {
+        let key = key_of(log);
+        self.change_failures(|work| (work.uncleanable.remove(&key), work.short_of_space.remove(&key)));
+    }
+
+    /// Counts the log as uncleanable. Returns whether its last round had not failed for lack of space.
+    fn note_failure(&self, log: &Arc<Log>, is_short_of_space: bool) -> bool {
+        self.change_failures(|work| {
+            work.uncleanable.insert(key_of(log), Arc::downgrade(log));
+            let was_short = work.short_of_space.remove(&key_of(log));
+            work.short_of_space.extend(is_short_of_space.then(|| key_of(log)));
+            !was_short
+        })
+    }
+
+    /// Keeps the metric equal to the number of uncleanable partitions.
+    fn change_failures<T>(&self, change: impl FnOnce(&mut Work) -> T) -> T {
+        let mut work = self.work.lock();
+        let result = change(&mut work);
+        self.stats.uncleanable_partitions.store(work.uncleanable.len() as u64, Ordering::Relaxed);
+        result
     }
 
     /// The part of a log that may be compacted now, whether or not it is due.
@@ -340,7 +390,7 @@ impl Cleaner {
     fn is_to_be_left_alone(&self, log: &Arc<Log>, tried: &HashSet<TopicPartition>) -> bool {
         let (key, work) = (key_of(log), self.work.lock());
         let failed = work.uncleanable.get(&key).is_some_and(|failed| std::ptr::eq(failed.as_ptr(), Arc::as_ptr(log)));
-        failed || work.busy.contains(&key) || tried.contains(&key)
+        (failed && !work.short_of_space.contains(&key)) || work.busy.contains(&key) || tried.contains(&key)
     }
 
     /// One round, and what is remembered of it. `false` if the log is better left alone for a while.
@@ -362,6 +412,7 @@ impl Cleaner {
         match result {
             Ok(done) => {
                 self.count(&done);
+                self.forget_failure(log);
                 let Compacted { clean_until, bytes_in, bytes_out, records_in, records_out, keys, unreadable, .. } =
                     done;
                 let took = self.clock.monotonic() - begun;
@@ -382,14 +433,20 @@ impl Cleaner {
                 true
             }
             Err(CompactError::Interrupted) => false,
-            Err(CompactError::Storage(error)) if error.is_full_disk() || error.is_want_of_descriptors() => {
+            Err(CompactError::Storage(error)) if error.is_full_disk() => {
+                if self.note_failure(log, true) {
+                    tracing::warn!(topic, partition, %error, "log compaction lacks disk space: the partition is uncleanable until a retry succeeds");
+                }
+                false
+            }
+            Err(CompactError::Storage(error)) if error.is_want_of_descriptors() => {
                 tracing::warn!(topic, partition, %error, "log compaction failed; retrying later");
                 false
             }
             Err(_) if !dir.is_online() || log.is_deleted() => false,
             Err(error) => {
                 tracing::error!(topic, partition, %error, "log compaction failed: the partition is uncleanable until the broker restarts");
-                self.work.lock().uncleanable.insert(key_of(log), Arc::downgrade(log));
+                self.note_failure(log, false);
                 false
             }
         }

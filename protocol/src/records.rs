@@ -15,6 +15,7 @@ mod record;
 mod remains;
 mod repack;
 mod spans;
+mod stream;
 mod unpack;
 mod varint;
 mod visit;
@@ -31,6 +32,7 @@ pub use record::{Record, RecordError, RecordHeader, RecordHeaders, RecordIter};
 pub use remains::{Remains, filler};
 pub use repack::repack;
 pub use spans::{RecordSpan, RecordSpans, write_with_timestamp};
+pub use stream::{RecordHead, RecordStream};
 pub use visit::{RecordMark, largest_timestamp, visit_records};
 
 #[cfg(test)]

@@ -204,13 +204,14 @@ impl LogDir {
     /// Closes the files and maps that were not used since the last call, so that idle partitions hold none, and frees the blocks
     /// that are preallocated for idle logs. To be called about once a minute.
     pub fn let_go_of_idle_files(&self) {
-        self.release_blocks(Log::release_idle_blocks);
+        let max_step = self.shared.disk.free_space().map_or(u64::MAX, |free| free.max_step(0));
+        self.release_blocks(&|log| log.release_idle_blocks(max_step));
         self.shared.disk.files.let_go_of_unused();
         self.shared.disk.maps.let_go_of_unused();
         self.unmap_large_maps();
     }
 
-    fn release_blocks(&self, release: fn(&Log) -> Result<(), StorageError>) {
+    fn release_blocks(&self, release: &dyn Fn(&Log) -> Result<(), StorageError>) {
         for log in self.logs() {
             // A disk failure is reported where it is detected. After any other error, the next call retries.
             if let Err(error) = release(&log) {
@@ -552,12 +553,14 @@ impl LogDir {
         self.shared.disk.is_full()
     }
 
-    /// Resumes appends if a full disk has space again, and returns whether it has. To be called about once a second. Costs
-    /// nothing unless the directory is full; then it first frees the preallocated blocks of all logs, and if that is not enough,
-    /// deletes the records that were kept from truncated or removed logs.
+    /// Resumes appends if a full disk has space again, and returns whether it has. To be called about once a second. Frees
+    /// preallocated blocks and replaced segments if appends need their space. If the directory is still full, it deletes the
+    /// records that were kept from truncated or removed logs.
     pub fn probe_space(&self) -> bool {
-        if self.is_full() {
-            self.release_blocks(Log::release_blocks);
+        self.shared.disk.release_finished_claims();
+        if self.is_full() || self.shared.disk.is_overclaimed() {
+            self.shared.disk.remove_replaced_files();
+            self.release_blocks(&Log::release_blocks);
         }
         self.shared.disk.probe_space() || self.shared.discarded.release(&self.shared.disk)
     }

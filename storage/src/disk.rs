@@ -8,6 +8,7 @@
 //!   change: for an append, the file, the producers and the epochs.
 //! - Only NotFound means that a file is missing. Any other error of `stat` is returned.
 
+mod background;
 mod budget;
 mod file;
 mod file_system;
@@ -33,6 +34,8 @@ use std::sync::{Arc, OnceLock};
 
 use crate::error::{StorageError, is_want_of_descriptors};
 
+pub(crate) use background::Claim;
+use background::Claims;
 pub(crate) use budget::{Budget, Slot};
 use file::write_all;
 pub(crate) use file::{DataFile, Overlay};
@@ -170,6 +173,7 @@ pub(crate) struct Disk {
     /// Without one, no append is buffered.
     pub(crate) buffer_budget: OnceLock<Arc<crate::segment::BufferBudget>>,
     space: Space,
+    claims: Claims,
     pub(crate) maps: Budget<crate::segment::Mapped>,
     /// Some map is due to be unmapped: see `segment::cache`.
     pub(crate) has_large_maps: AtomicBool,
@@ -210,6 +214,7 @@ impl Disk {
             is_unreadable: AtomicBool::new(false),
             closing: AtomicBool::new(false),
             space: Space::default(),
+            claims: Claims::default(),
             maps: Budget::new(map_budget),
             has_large_maps: AtomicBool::new(false),
             period: AtomicU32::new(0),

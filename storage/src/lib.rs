@@ -19,7 +19,7 @@
 //! | discarded records | `discard`, `broker/src/tasks/discarded.rs` |
 //! | moves between log directories | `dir/future`, `broker/src/topics/moves.rs` |
 //! | tiering, backups | `local_start`, `log/local`, `tiering`, `log/upload`, `log/tiered`, `dir/uploads`, `log/excerpt` |
-//! | the file system | `disk`, and [`FileSystem`] to inject failures |
+//! | the file system | `disk`, `disk/background` (the space of background work), and [`FileSystem`] to inject failures |
 //! | tools | [`inspect`] |
 //!
 //! In this crate, a *checkpoint* is one write of a directory's offset checkpoint files, which have the recovery point, the high

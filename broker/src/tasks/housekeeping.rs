@@ -67,7 +67,6 @@ impl Upkeep {
         let dir = self.handle.dir();
         dir.set_time(now);
         let checkpoint = now.saturating_sub(self.checkpointed) >= every;
-        let is_full = dir.is_full();
         if dir.has_deleted() && !self.purging.swap(true, Ordering::AcqRel) {
             // Most of retention's CPU time is here, where the kernel frees the files' pages and blocks.
             let (dir, now_ms, purging) = (dir.clone(), broker.clock.now_ms(), Busy(self.purging.clone()));
@@ -92,10 +91,8 @@ impl Upkeep {
             let (_busy, dir) = (busy, handle.dir());
             dir.unmap_large_maps();
             dir.check_place();
-            if is_full {
-                // Lets appends go on if there is room again; the log directory tells of both.
-                dir.probe_space();
-            }
+            // The log directory logs when it becomes full, and when appends resume.
+            dir.probe_space();
             if checkpoint {
                 warn_unless_told(dir, dir.checkpoint(), "cannot write the checkpoint");
             }

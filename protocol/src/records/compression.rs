@@ -17,14 +17,14 @@ pub(super) const XERIAL_MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'
 /// Magic, version, and oldest version that can read it, both 1.
 pub(super) const XERIAL_HEADER: [u8; 16] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1];
 /// Block size of the Java library's writer.
-const XERIAL_BLOCK: usize = 32 * 1024;
+pub(super) const XERIAL_BLOCK: usize = 32 * 1024;
 /// A snappy element of 3 bytes gives at most 64: a larger claim is a lie, and is refused before allocation.
 pub(super) const SNAPPY_MAX_RATIO: usize = 22;
 /// What a decompressor's output grows by.
 const STEP: usize = 64 * 1024;
 /// Kafka's defaults.
-const GZIP_LEVEL: u32 = 6;
-const ZSTD_LEVEL: i32 = 3;
+pub(super) const GZIP_LEVEL: u32 = 6;
+pub(super) const ZSTD_LEVEL: i32 = 3;
 /// At its default, Kafka compresses with lz4's fast method, at any other level with the thorough one.
 const LZ4_LEVEL: i32 = 9;
 
@@ -133,9 +133,7 @@ impl Codec {
                 encoder.finish().1.map_err(|e| failed(&e))?;
             }
             Codec::Lz4 => {
-                // Kafka's reader accepts independent blocks only.
-                let frame = FrameInfo::new().block_mode(BlockMode::Independent).block_size(BlockSize::Max64KB);
-                let mut encoder = FrameEncoder::with_frame_info(frame, out);
+                let mut encoder = FrameEncoder::with_frame_info(lz4_frame(), out);
                 encoder.write_all(data).map_err(|e| failed(&e))?;
                 encoder.finish().map_err(|e| failed(&e))?;
             }
@@ -206,6 +204,11 @@ impl std::fmt::Display for Codec {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(self.name())
     }
+}
+
+/// Kafka's reader accepts independent blocks only.
+pub(super) fn lz4_frame() -> FrameInfo {
+    FrameInfo::new().block_mode(BlockMode::Independent).block_size(BlockSize::Max64KB)
 }
 
 fn snappy_compress(data: &[u8], out: &mut Vec<u8>) -> io::Result<()> {

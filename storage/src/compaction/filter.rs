@@ -4,18 +4,22 @@
 //! Of each key, the record with the offset in the map stays, and all beyond what the map covers. A tombstone stays until
 //! the delete horizon of its batch, which the first cleaning that meets it sets (KIP-534). Base offset, last offset,
 //! producer and sequence of a batch never change.
+//!
+//! A batch is decompressed as a whole only if it is small. A larger one is read twice, record by record (`large`).
+
+mod large;
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{
-    Batch, Codec, HEADER_LEN, Header, RecordSpan, RecordSpans, Remains, write_with_timestamp,
+    Batch, Codec, CompressionError, HEADER_LEN, Header, RecordSpan, RecordSpans, Remains, write_with_timestamp,
 };
 
 use super::map::{KeyHash, KeyMap};
 use super::transactions::{Control, Transactions};
 use crate::producers::{LastBatch, transaction_marker};
 
-/// Most bytes that one compressed batch may unfold to.
-const DECODED_MAX: usize = 128 << 20;
+/// The most bytes that a batch is decompressed to as a whole. Its records may need ten times as much for their [`Seen`] entries.
+const WHOLE_MAX: usize = 2 << 20;
 
 /// Decides whether an expired tombstone or marker may be removed, given the last offset of its batch and the milliseconds
 /// since its delete horizon.
@@ -41,6 +45,49 @@ pub(crate) enum BatchRetention {
     Keep,
     /// It is replaced by what was written to the output.
     Replaced,
+}
+
+/// What becomes of a record.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fate {
+    Kept,
+    Superseded,
+    /// A tombstone whose delete horizon has passed.
+    Expired,
+    WithoutKey,
+}
+
+impl Rules {
+    /// `is_superseded` is `None` for a record without a key.
+    #[inline]
+    fn fate(&self, offset: i64, is_superseded: Option<bool>, is_expired_tombstone: bool) -> Fate {
+        match is_superseded {
+            _ if offset > self.map_covers => Fate::Kept,
+            None => Fate::WithoutKey,
+            Some(true) => Fate::Superseded,
+            Some(false) if is_expired_tombstone => Fate::Expired,
+            Some(false) => Fate::Kept,
+        }
+    }
+}
+
+/// The records of a batch, counted by their fate.
+#[derive(Default)]
+struct Tally {
+    kept: u64,
+    without_key: u64,
+    keeps_tombstone: bool,
+    removes_tombstone: bool,
+}
+
+impl Tally {
+    #[inline]
+    fn add(&mut self, fate: Fate, has_value: bool) {
+        self.kept += u64::from(fate == Fate::Kept);
+        self.without_key += u64::from(fate == Fate::WithoutKey);
+        self.keeps_tombstone |= fate == Fate::Kept && !has_value;
+        self.removes_tombstone |= fate == Fate::Expired;
+    }
 }
 
 /// A record that was looked at.
@@ -139,7 +186,9 @@ impl Filter {
             if !useless || horizon.is_some() {
                 return Ok(BatchRetention::Keep);
             }
-            self.look(bytes, &header, None)?;
+            if !self.look(bytes, &header, None)? {
+                return Err(format!("a control batch decompresses to more than {WHOLE_MAX} bytes"));
+            }
             self.seen.iter_mut().for_each(|seen| seen.kept = true);
             return self.replace(bytes, &header, Some(new_horizon(&rules)), out);
         }
@@ -151,41 +200,49 @@ impl Filter {
             return Ok(without_records(&header, keep_header, out));
         }
         let has_bits = superseded.knows(first, last);
-        self.look(bytes, &header, (!has_bits).then_some(retain.map))?;
-        let (kept, has_tombstone) = self.choose(&header, retain, is_past_horizon);
-        if kept == 0 {
+        let is_whole = self.look(bytes, &header, (!has_bits).then_some(retain.map))?;
+        let large = large::LargeBatch { bytes, header: &header, rules, map: retain.map, is_past_horizon };
+        let tally = if is_whole {
+            self.choose(bytes, &header, retain, is_past_horizon)
+        } else {
+            large.choose(retain.on_key).map_err(|e| e.to_string())?
+        };
+        self.records_out += tally.kept;
+        self.records_without_key += tally.without_key;
+        if tally.removes_tombstone {
+            self.removed_below = Some(header.last_offset() + 1);
+        }
+        if tally.kept == 0 {
             return Ok(without_records(&header, keep_header, out));
         }
-        self.records_out += kept;
-        let body = body_of(bytes, &header, &self.unpacked);
-        for seen in self.seen.iter().filter(|seen| seen.kept) {
-            (retain.on_key)(seen.has_key.then(|| &body[seen.key.0 as usize..seen.key.1 as usize]));
-        }
         // Beyond the map, earlier records of its key are still there. The round that takes them away sets the horizon.
-        let sets_horizon = has_tombstone && horizon.is_none() && header.last_offset() <= rules.map_covers;
-        if kept == records && !sets_horizon && !header.is_unlabelled() {
+        let sets_horizon = tally.keeps_tombstone && horizon.is_none() && header.last_offset() <= rules.map_covers;
+        if tally.kept == records && !sets_horizon && !header.is_unlabelled() {
             return Ok(BatchRetention::Keep);
         }
+        let horizon = if sets_horizon { Some(new_horizon(&rules)) } else { horizon };
         let replaced =
-            self.replace(bytes, &header, if sets_horizon { Some(new_horizon(&rules)) } else { horizon }, out)?;
+            if is_whole { self.replace(bytes, &header, horizon, out)? } else { large.replace(horizon, out)? };
         if sets_horizon {
             self.first_new_horizon.get_or_insert(header.last_offset());
         }
         Ok(replaced)
     }
 
-    /// The keys and offsets of the batch's records from offset `from` on, into `keys`. An error says what is wrong with
-    /// the batch.
-    pub(crate) fn keys(
+    /// Puts the keys of the batch's records from offset `from` on into `map`, with `keys` as a buffer. Returns the first offset
+    /// that did not fit. An error says what is wrong with the batch, and leaves the map unchanged.
+    pub(crate) fn learn(
         &mut self,
         bytes: &[u8],
         from: i64,
-        map: &KeyMap,
+        map: &mut KeyMap,
         keys: &mut Vec<(KeyHash, i64)>,
-    ) -> Result<(), String> {
+    ) -> Result<Option<i64>, String> {
         let header = Header::parse(bytes).map_err(|e| e.to_string())?;
         keys.clear();
-        unpack(bytes, &header, &mut self.unpacked)?;
+        if !unpack(bytes, &header, &mut self.unpacked)? {
+            return large::learn(bytes, header.base_offset(), from, map).map_err(|e| e.to_string());
+        }
         each_record(&header, body_of(bytes, &header, &self.unpacked), |span| {
             let offset = header.base_offset() + i64::from(span.offset_delta);
             if let Some(key) = span.key
@@ -193,14 +250,18 @@ impl Filter {
             {
                 keys.push((map.hash(key), offset));
             }
-        })
+        })?;
+        Ok(keys.get(map.put_all(keys)).map(|(_, offset)| *offset))
     }
 
-    /// Finds the records of a batch, and the hashes of their keys if there is a map to look them up in.
-    fn look(&mut self, bytes: &[u8], header: &Header<'_>, map: Option<&KeyMap>) -> Result<(), String> {
+    /// Finds the records of a batch, and the hashes of their keys if there is a map to look them up in. Returns false if the
+    /// batch is too large for that.
+    fn look(&mut self, bytes: &[u8], header: &Header<'_>, map: Option<&KeyMap>) -> Result<bool, String> {
         self.seen.clear();
         self.hashes.clear();
-        unpack(bytes, header, &mut self.unpacked)?;
+        if !unpack(bytes, header, &mut self.unpacked)? {
+            return Ok(false);
+        }
         each_record(header, body_of(bytes, header, &self.unpacked), |span| {
             let key = span.key.unwrap_or_default();
             if let Some(map) = map {
@@ -216,36 +277,35 @@ impl Filter {
                 has_value: span.has_value,
                 kept: false,
             });
-        })
+        })?;
+        Ok(true)
     }
 
-    /// Decides about each record; how many stay, and whether a tombstone is among them. The map is asked about
-    /// those whose keys were hashed, the bits about the others.
-    fn choose(&mut self, header: &Header<'_>, retain: &RetainRules<'_>, is_past_horizon: bool) -> (u64, bool) {
+    /// Decides the fate of each record, and reports the keys that stay. It uses the map for the records whose keys were hashed,
+    /// and the bits for the others.
+    fn choose(
+        &mut self,
+        bytes: &[u8],
+        header: &Header<'_>,
+        retain: &mut RetainRules<'_>,
+        is_past_horizon: bool,
+    ) -> Tally {
         retain.map.get_all(&self.hashes, &mut self.found);
-        let (mut kept, mut has_tombstone) = (0, false);
+        let (mut tally, body) = (Tally::default(), body_of(bytes, header, &self.unpacked));
         for (i, seen) in self.seen.iter_mut().enumerate() {
             let offset = header.base_offset() + i64::from(seen.offset_delta);
-            seen.kept = if offset > retain.rules.map_covers {
-                true
-            } else if seen.has_key {
-                let is_superseded = match self.found.get(i) {
-                    Some(&last) => offset < last,
-                    None => retain.map.superseded().contains(offset),
-                };
-                let is_expired = !is_superseded && !seen.has_value && is_past_horizon;
-                if is_expired {
-                    self.removed_below = Some(header.last_offset() + 1);
-                }
-                !is_superseded && !is_expired
-            } else {
-                self.records_without_key += 1;
-                false
-            };
-            kept += u64::from(seen.kept);
-            has_tombstone |= seen.kept && !seen.has_value;
+            let is_superseded = seen.has_key.then(|| match self.found.get(i) {
+                Some(&last) => offset < last,
+                None => retain.map.superseded().contains(offset),
+            });
+            let fate = retain.rules.fate(offset, is_superseded, !seen.has_value && is_past_horizon);
+            tally.add(fate, seen.has_value);
+            seen.kept = fate == Fate::Kept;
+            if seen.kept {
+                (retain.on_key)(seen.has_key.then(|| &body[seen.key.0 as usize..seen.key.1 as usize]));
+            }
         }
-        (kept, has_tombstone)
+        tally
     }
 
     /// Writes the batch with the records that stay. Timestamps count from the horizon, or from the first that stays.
@@ -258,13 +318,7 @@ impl Filter {
     ) -> Result<BatchRetention, String> {
         let codec = header.codec().map_err(|e| e.to_string())?;
         let body = body_of(bytes, header, &self.unpacked);
-        let timestamp = |seen: &Seen| {
-            if header.is_log_append_time() {
-                header.max_timestamp()
-            } else {
-                header.base_timestamp().wrapping_add(seen.timestamp_delta)
-            }
-        };
+        let timestamp = |seen: &Seen| timestamp_of(header, seen.timestamp_delta);
         let mut kept = self.seen.iter().filter(|seen| seen.kept).peekable();
         let base_timestamp = horizon.or(kept.peek().map(|seen| timestamp(seen))).unwrap_or(-1);
         let max_timestamp = kept.clone().map(timestamp).max().unwrap_or(-1);
@@ -291,10 +345,20 @@ impl Filter {
         }
         let has_delete_horizon = horizon.is_some();
         let remains = Remains { codec, base_timestamp, max_timestamp, has_delete_horizon, count };
-        let head = header.of_remains(&remains, &out[start + HEADER_LEN..]).ok_or("it would be too long")?;
-        out[start..start + HEADER_LEN].copy_from_slice(&head);
-        Ok(BatchRetention::Replaced)
+        put_header(header, &remains, &mut out[start..])
     }
+}
+
+/// Completes the replacement of a batch, which begins with the space for its header.
+fn put_header(header: &Header<'_>, remains: &Remains, replacement: &mut [u8]) -> Result<BatchRetention, String> {
+    let (head, body) = replacement.split_at_mut(HEADER_LEN);
+    head.copy_from_slice(&header.of_remains(remains, body).ok_or("it would be too long")?);
+    Ok(BatchRetention::Replaced)
+}
+
+#[inline]
+fn timestamp_of(header: &Header<'_>, delta: i64) -> i64 {
+    if header.is_log_append_time() { header.max_timestamp() } else { header.base_timestamp().wrapping_add(delta) }
 }
 
 /// Shows the records of a batch in their order. An error says in what the batch is not what its header says.
@@ -353,13 +417,16 @@ pub(crate) fn control_of(bytes: &[u8], header: &Header<'_>) -> Result<Control, S
     })
 }
 
-/// Decompresses the records, where they are compressed, into `unpacked`.
-fn unpack(bytes: &[u8], header: &Header<'_>, unpacked: &mut Vec<u8>) -> Result<(), String> {
+/// Decompresses the records, where they are compressed, into `unpacked`. Returns false if they exceed [`WHOLE_MAX`].
+fn unpack(bytes: &[u8], header: &Header<'_>, unpacked: &mut Vec<u8>) -> Result<bool, String> {
     match header.codec().map_err(|e| e.to_string())? {
-        Codec::None => Ok(()),
+        Codec::None => Ok(true),
         codec => {
             unpacked.clear();
-            codec.decompress_into(&bytes[HEADER_LEN..], DECODED_MAX, unpacked).map_err(|e| e.to_string())
+            match codec.decompress_into(&bytes[HEADER_LEN..], WHOLE_MAX, unpacked) {
+                Err(CompressionError::TooLarge { .. }) => Ok(false),
+                result => result.map(|()| true).map_err(|e| e.to_string()),
+            }
         }
     }
 }

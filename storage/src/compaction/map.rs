@@ -137,7 +137,8 @@ impl KeyMap {
         ((u128::from(hash.0) * self.homes as u128) >> 64) as usize
     }
 
-    fn get(&self, hash: KeyHash) -> i64 {
+    /// The last offset of a key, or -1.
+    pub(crate) fn get(&self, hash: KeyHash) -> i64 {
         for slot in &self.slots[self.home(hash)..self.homes + TAIL] {
             if slot[2] == 0 {
                 return -1;

@@ -1,6 +1,7 @@
 //! The file that takes the place of some segments, as it grows. Its name ends in `.cleaned` until it is whole.
 //!
-//! Nothing is written before the first change: a segment of which everything stays costs its reading only.
+//! Nothing is written before the first change: a segment of which everything stays costs its reading only. Each
+//! write first claims its disk space (`disk/background`).
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use std::sync::Arc;
 use jackdaw_protocol::records::Header;
 
 use super::sink::Sink;
-use crate::disk::{DataFile, Disk};
+use crate::disk::{Claim, DataFile, Disk};
 use crate::error::StorageError;
 use crate::index::AbortedTxn;
 use crate::index::{IndexEntry, OffsetIndex, TimeIndex, encode_txns};
@@ -36,6 +37,8 @@ pub(crate) struct Output {
     first: Arc<Segment>,
     /// `None` before the first change.
     file: Option<Sink>,
+    /// The disk space of the file.
+    claim: Claim,
     /// Bytes in the file and in the buffer; before the first change, how far the source has been found unchanged.
     size: u64,
     /// Bytes that wait to be written.
@@ -53,6 +56,7 @@ pub(crate) struct Output {
 pub(crate) struct Written {
     pub(crate) size: u32,
     pub(crate) has_txns: bool,
+    pub(crate) claim: Claim,
 }
 
 /// The path of a file of `segment` while it is being written.
@@ -73,6 +77,7 @@ impl Output {
             disk: Arc::clone(disk),
             first: Arc::clone(first),
             file: None,
+            claim: Claim::default(),
             size: 0,
             buffer,
             buffer_max,
@@ -112,11 +117,16 @@ impl Output {
             if source.read_at(&mut self.buffer, position)? < wanted {
                 return Err(StorageError::io("read", source.path(), std::io::ErrorKind::UnexpectedEof.into()));
             }
+            self.claim_space(wanted)?;
             file.append(&mut self.buffer, self.is_cold)?;
             position += wanted as u64;
         }
         self.file = Some(file);
         Ok(())
+    }
+
+    fn claim_space(&mut self, bytes: usize) -> Result<(), StorageError> {
+        self.disk.claim_for_copy(&mut self.claim, bytes as u64, &cleaned_path(&self.first, "log"))
     }
 
     /// A batch of the source that stays as it is.
@@ -148,10 +158,11 @@ impl Output {
         }
         self.since_index += len;
         self.size += len;
-        match &mut self.file {
-            Some(file) if self.buffer.len() >= self.buffer_max => Ok(file.append(&mut self.buffer, self.is_cold)?),
-            _ => Ok(()),
+        if !self.is_started() || self.buffer.len() < self.buffer_max {
+            return Ok(());
         }
+        self.claim_space(self.buffer.len())?;
+        Ok(self.file.as_mut().map_or(Ok(()), |file| file.append(&mut self.buffer, self.is_cold))?)
     }
 
     /// Brings everything to the disk; `None` if there was no change, and the source stays.
@@ -161,18 +172,20 @@ impl Output {
         last_source: &DataFile,
     ) -> Result<(Option<Written>, Vec<u8>), StorageError> {
         let Some(file) = self.file.take() else { return Ok((None, self.buffer)) };
-        file.finish(&mut self.buffer, last_source, self.is_cold)?;
         self.times.mark();
+        let (index, times) = (self.index.encode(), self.times.encode());
+        self.claim_space(self.buffer.len() + index.len() + times.len())?;
+        file.finish(&mut self.buffer, last_source, self.is_cold)?;
         let write = |suffix: &str, bytes: &[u8]| {
             let path = cleaned_path(&self.first, suffix);
             self.disk.write_file(&path, bytes)?;
             self.disk.sync_path(&path)
         };
-        write("index", &self.index.encode())?;
-        write("timeindex", &self.times.encode())?;
+        write("index", &index)?;
+        write("timeindex", &times)?;
         if !txns.is_empty() {
             write("txnindex", &encode_txns(txns))?;
         }
-        Ok((Some(Written { size: self.size as u32, has_txns: !txns.is_empty() }), self.buffer))
+        Ok((Some(Written { size: self.size as u32, has_txns: !txns.is_empty(), claim: self.claim }), self.buffer))
     }
 }

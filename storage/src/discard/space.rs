@@ -1,6 +1,7 @@
 //! The rule for the space of deleted topics. No IO.
 //!
 //! They stay while their file system is under 80 % full, or while they take under 1 % of it. That holds for blocks, and for inodes.
+//! The blocks that background work holds for a while count as free.
 
 use std::ops::{AddAssign, SubAssign};
 

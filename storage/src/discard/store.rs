@@ -301,7 +301,7 @@ impl Store {
         if taken().inodes == 0 {
             return Ok(());
         }
-        if let excess @ 1.. = space::excess(taken().bytes, disk.bytes_and_inodes()?[0]) {
+        if let excess @ 1.. = space::excess(taken().bytes, disk.lasting_usage()?[0]) {
             self.evict(disk, &victims(), excess, Kept::disk_bytes, FEW_BLOCKS)?;
         }
         if let mut excess @ 1.. = space::excess(taken().inodes, disk.bytes_and_inodes()?[1]) {
@@ -339,7 +339,7 @@ impl Store {
         let mut victims = self.list();
         victims.retain(|kept| kept.yields_space() && !is_deleted_topic(kept));
         let bytes: u64 = victims.iter().map(|kept| kept.bytes).sum();
-        if let excess @ 1.. = bytes.saturating_sub(disk.total_and_usable()?.1).div_ceil(2) {
+        if let excess @ 1.. = bytes.saturating_sub(disk.lasting_usage()?[0].usable).div_ceil(2) {
             victims.sort_by_key(|kept| value(kept));
             self.evict(disk, &victims, excess, |kept| kept.bytes, LOW_SPACE)?;
         }
@@ -458,7 +458,7 @@ impl Store {
 
 /// Whether deleted topics are evicted from this disk, as far as they exceed their small share.
 pub(crate) fn is_short_of_space(disk: &Disk) -> Result<bool, StorageError> {
-    Ok(disk.is_full() || disk.bytes_and_inodes()?.into_iter().any(|usage| space::excess(u64::MAX, usage) > 0))
+    Ok(disk.is_full() || disk.lasting_usage()?.into_iter().any(|usage| space::excess(u64::MAX, usage) > 0))
 }
 
 /// Removes the directory of an entry that is not listed, if it exists. After a failure, the next startup finds it.

@@ -14,6 +14,7 @@ use crate::compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks,
 use crate::config::LogConfig;
 use crate::disk::DataFile;
 use crate::error::StorageError;
+use crate::names::deleted_path;
 use crate::producers::LastBatch;
 use crate::segment::{End, Segment};
 use crate::sketch::KeySketch;
@@ -159,7 +160,9 @@ impl Round<'_> {
         // Collect aborted transactions to the end of the rewritten range, even if the key map covers less. Otherwise the marker
         // of an aborted transaction could seem unnecessary and be removed.
         let mut transactions = Transactions::new(self.log.aborted_transactions(first, next_base)?);
-        for group in plan::groups(&facts, next_base, self.config.segment_bytes, self.config.segment_index_bytes) {
+        // A merge must not fail for lack of space where its segments would fit one by one.
+        let merged_bytes = (self.log.disk.free_space()?.spare() / 2).min(self.config.segment_bytes.into()) as u32;
+        for group in plan::groups(&facts, next_base, merged_bytes, self.config.segment_index_bytes) {
             let (start, end) = (group.start, group.end);
             self.rewrite(start, end, &rules, &mut transactions)?;
         }
@@ -203,11 +206,8 @@ impl Round<'_> {
                     transactions.control(&step.header, control);
                 } else if !transactions.data(&step.header) && step.header.last_offset() >= from {
                     let memory = &mut *self.memory;
-                    if memory.filter.keys(step.bytes, from, &memory.map, &mut memory.keys).is_err() {
-                        memory.keys.clear(); // the unreadable batch is logged when its segment is rewritten
-                    }
-                    let noted = memory.map.put_all(&memory.keys);
-                    if let Some(&(_, offset)) = memory.keys.get(noted) {
+                    // An unreadable batch is logged when its segment is rewritten.
+                    if let Ok(Some(offset)) = memory.filter.learn(step.bytes, from, &mut memory.map, &mut memory.keys) {
                         return Ok(offset - 1);
                     }
                 }
@@ -250,7 +250,7 @@ impl Round<'_> {
         let txns = transactions.take_kept();
         let (written, buffer) = output.finish(&txns, &last_file)?;
         self.memory.output = buffer;
-        let Some(Written { size, has_txns }) = written else {
+        let Some(Written { size, has_txns, claim }) = written else {
             self.done.bytes_out += u64::from(first.end().size);
             return Ok(()); // no record was removed, so the segment is not replaced
         };
@@ -268,6 +268,7 @@ impl Round<'_> {
         if log.replace(&old, &new)? == ReplaceOutcome::OutOfDate {
             return Err(CompactError::Interrupted);
         }
+        log.disk.hold_until_removed(claim, deleted_path(&log.path, first.base(), "log"));
         self.done.bytes_out += u64::from(size);
         if let Err(error) = new.write_sketch(&sketch) {
             tracing::debug!(base = new.base(), %error, "cannot write the key sketch; it will be rebuilt later");

@@ -4,25 +4,23 @@
 //! Nothing here runs on the append path. A log that seals a segment is queued in its log directory; a background thread takes it
 //! from that queue ([`crate::LogDir::take_unsketched`]) and builds the missing sketches.
 
+use std::io;
+
 use bytes::Bytes;
-use jackdaw_protocol::records::{Batch, CompressionError, DecodeError, records};
-use parking_lot::Mutex;
+use jackdaw_protocol::records::{Batch, CompressionError, DecodeError, RecordStream, records};
 
 use super::Log;
 use crate::error::StorageError;
 use crate::segment::scan::as_storage;
 use crate::segment::{End, Segment};
 use crate::sketch::KeySketch;
+use crate::times::UNPACKED_MAX;
 use crate::walk::{Walker, Want};
 
 /// The file suffix of a segment's key sketch.
 pub(crate) const KEYS: &str = "keys";
-/// The maximum decompressed size of one batch. The keys of a larger batch are not counted.
-const DECODED_MAX: usize = 128 << 20;
-/// Batches that decompress to more than this are decoded by one thread at a time, to bound the memory of concurrent estimates.
+/// A batch that decompresses to more than this is read record by record.
 const DECODED_AT_ONCE: usize = 4 << 20;
-
-static ALONE: Mutex<()> = Mutex::new(());
 
 /// An estimate of the number of distinct keys in the examined part of a log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -142,18 +140,18 @@ fn look_at(
     }
 }
 
-fn add_keys(batch: &Batch, sketch: &mut KeySketch) -> Result<(), DecodeError> {
-    let mut add = |cap| {
-        records(batch, cap)?.iter().flatten().for_each(|record| sketch.add(record.key));
-        Ok(())
-    };
-    match add(DECODED_AT_ONCE) {
+fn add_keys(batch: &Batch, sketch: &mut KeySketch) -> io::Result<()> {
+    match records(batch, DECODED_AT_ONCE) {
+        Ok(decoded) => decoded.iter().flatten().for_each(|record| sketch.add(record.key)),
         Err(DecodeError::Compression(CompressionError::TooLarge { .. })) => {
-            let _alone = ALONE.lock();
-            add(DECODED_MAX)
+            let mut stream = RecordStream::new(batch.bytes(), UNPACKED_MAX)?;
+            while let Some(record) = stream.advance()? {
+                sketch.add(record.key);
+            }
         }
-        added => added,
+        Err(error) => return Err(io::Error::other(error)),
     }
+    Ok(())
 }
 
 impl Segment {

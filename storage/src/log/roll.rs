@@ -124,11 +124,7 @@ impl Log {
         self.disk.remove_file(&path)?;
         let file = self.disk.open_data(&path, true)?;
         let share = (config.segment_bytes / RESERVED_SHARE).min(RESERVED_MAX);
-        let end = u64::from(if config.preallocate { config.segment_bytes } else { share });
-        Ok(PreparedSegmentFile {
-            path,
-            blocks: Blocks { end, are_guaranteed: file.reserve(&self.disk, 0, end, || Ok(())) },
-        })
+        Ok(PreparedSegmentFile { path, blocks: self.reserve_next(&file, &config, share.into()) })
     }
 
     /// Requests the next segment's file, once, when the active one is nearly full.
