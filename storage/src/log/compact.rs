@@ -51,6 +51,8 @@ impl Log {
             let latest = now_ms.saturating_sub(config.max_compaction_lag_ms.max(0));
             for segment in dirty {
                 if let Some(first) = first_timestamp(segment)?.filter(|&first| first > 0) {
+                    // A timestamp in the future must not postpone compaction.
+                    let first = first.min(self.disk.created_ms(&segment.path("log"))?);
                     found.overdue_ms = found.overdue_ms.max(latest.saturating_sub(first));
                 }
             }

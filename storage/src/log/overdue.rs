@@ -37,7 +37,8 @@ impl Log {
             return Ok(true);
         }
         let first = writer.first_timestamp()?;
-        let age_ms = if first >= 0 { now_ms.saturating_sub(first) } else { active_ms };
+        // A timestamp in the future must not postpone the roll.
+        let age_ms = if first >= 0 { now_ms.saturating_sub(first).max(active_ms) } else { active_ms };
         if age_ms <= lag_ms {
             return Ok(true);
         }

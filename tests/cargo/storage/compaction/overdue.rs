@@ -80,3 +80,18 @@ fn a_segment_is_rolled_after_a_restart_and_the_compacted_log_survives_the_next()
         assert_eq!(short(&only_log(&dir)), expected(&[(1, "a", "2"), (2, "b", "1")]));
     }
 }
+
+#[test]
+fn a_first_record_from_the_future_postpones_neither_the_roll_nor_the_compaction() {
+    let (temp, config) = (fast_temp(), with_lag(HOUR));
+    let dir = open(temp.path(), &config);
+    let log = create(&dir, &config);
+    // The age of a rolled segment is that of its file, so this test needs the real time.
+    let now_ms = jackdaw_test_support::batch::now_ms();
+    let mut builder = BatchBuilder::new(Codec::None);
+    builder.push(now_ms + HOUR * 5 / 6, Some(b"a"), None, &[]);
+    append_all(&log, &[Batch::check(builder.build()).unwrap()], 0, now_ms).remove(0).unwrap();
+    let [early, late] = [HOUR - 60_000, HOUR + 60_000].map(|ms| now_ms + ms);
+    assert_eq!(segments_after(&dir, [early - NOW, late - NOW]), [1, 2]);
+    assert_eq!([early, late].map(|ms| log.compaction_candidate(ms, None).unwrap().unwrap().is_due(1.0)), [false, true]);
+}
