@@ -4,12 +4,13 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::placement::partition_for;
 
-use super::lag::{GroupLag, Lag, PartitionLag};
+use super::lag::{GroupLag, Lag, PartitionLag, TopicLag};
 use crate::broker::Broker;
 use crate::metrics::scrape::{Scrape, Value};
 
 const MEMBERS: &str = "kafka_consumergroup_members";
 const LAG: &str = "kafka_consumergroup_lag";
+const LAG_SUM: &str = "kafka_consumergroup_lag_sum";
 const LAG_SECONDS: &str = "jackdaw_consumergroup_lag_seconds";
 
 pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, image: &Image, lag: Option<&Lag>) {
@@ -28,16 +29,18 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, image: &Image, lag: 
     });
     by_partition(scrape, LAG_SECONDS, "Age of the oldest unread record", &consumer, |it| it.seconds);
     let help = "Sum of the committed offsets in the topic";
-    by_topic(scrape, "kafka_consumergroup_current_offset_sum", help, &consumer, |it| Some(it.position.1));
-    by_topic(scrape, "kafka_consumergroup_lag_sum", "Sum of the lag in the topic", &consumer, |it| it.records);
+    by_topic(scrape, "kafka_consumergroup_current_offset_sum", help, &consumer, |it| Some(it.sums.offsets));
+    by_topic(scrape, LAG_SUM, "Sum of the lag in the topic", &consumer, |it| it.sums.records);
 
     members(scrape, "jackdaw_sharegroup_members", &share);
     by_partition(scrape, "jackdaw_sharegroup_lag", "Records that the group has not finished", &share, |it| it.records);
     let help = "Age of the oldest unfinished record";
     by_partition(scrape, "jackdaw_sharegroup_lag_seconds", help, &share, |it| it.seconds);
+    by_topic(scrape, "jackdaw_sharegroup_lag_sum", "Sum of the lag in the topic", &share, |it| it.sums.records);
 
     if let Some(lag) = lag {
         scrape.omit(MEMBERS, lag.omitted_groups);
+        scrape.omit(LAG_SUM, lag.omitted_topics);
         scrape.omit(LAG, lag.omitted_partitions);
         scrape.omit(LAG_SECONDS, lag.omitted_partitions + lag.omitted_lookups);
     }
@@ -68,17 +71,9 @@ fn by_partition<V: Value>(
     }
 }
 
-/// A sum is unknown if one of its values is.
-fn by_topic(
-    scrape: &mut Scrape,
-    name: &str,
-    help: &str,
-    groups: &[&GroupLag],
-    value: fn(&PartitionLag) -> Option<i64>,
-) {
+fn by_topic(scrape: &mut Scrape, name: &str, help: &str, groups: &[&GroupLag], value: fn(&TopicLag) -> Option<i64>) {
     let mut series = scrape.gauges(name, help);
     for topic in groups.iter().flat_map(|group| &group.topics) {
-        let sum = topic.partitions.iter().try_fold(0i64, |sum, partition| Some(sum.saturating_add(value(partition)?)));
-        series.add(&topic.labels, sum);
+        series.add(&topic.labels, value(topic));
     }
 }

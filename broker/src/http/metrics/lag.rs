@@ -3,6 +3,8 @@
 //!
 //! A timestamp is read from the log once and kept while a group stays at that offset, so an idle log is not read again.
 
+mod selection;
+
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -28,6 +30,7 @@ use crate::replication::leader_offsets::{
 use crate::share::state::lag::{lag as share_lag, summaries};
 use crate::spawn;
 use crate::tiering::reads::is_remote;
+use selection::{Offset, Progress, Sums};
 
 /// How long each step waits for other brokers or for a disk. What is missing then is unknown.
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -41,6 +44,8 @@ pub(super) struct Lag {
     pub(super) read_at: Duration,
     pub(super) groups: Vec<GroupLag>,
     pub(super) omitted_groups: usize,
+    /// Each topic counts once for each of its groups, like each partition.
+    pub(super) omitted_topics: usize,
     pub(super) omitted_partitions: usize,
     /// The timestamps that exceeded [`MAX_RECORD_TIMES`].
     pub(super) omitted_lookups: usize,
@@ -56,8 +61,9 @@ pub(super) struct GroupLag {
 }
 
 pub(super) struct TopicLag {
-    id: Uuid,
     pub(super) labels: Labels,
+    pub(super) sums: Sums,
+    /// Those that fit into the limit.
     pub(super) partitions: Vec<PartitionLag>,
 }
 
@@ -85,6 +91,37 @@ impl RecordTime {
 }
 
 impl Lag {
+    /// Computes the lag of all groups, and keeps the series that fit. `states` are those of the share groups' partitions.
+    fn new(
+        read_at: Duration,
+        summaries: GroupSummaries,
+        states: &HashMap<GroupId, ByPartition<State>>,
+        ends: &ByPartition<i64>,
+        image: &Image,
+    ) -> Lag {
+        let GroupSummaries { groups: mut summaries, omitted_groups, omitted_partitions } = summaries;
+        // This order breaks ties, so that consecutive scrapes keep the same series.
+        summaries.sort_unstable_by(|one, other| (one.members == 0, &one.id).cmp(&(other.members == 0, &other.id)));
+        let (mut groups, mut topics) = (Vec::new(), Vec::new());
+        for summary in summaries {
+            let (id, is_share_group, members) = (summary.id.clone(), summary.is_share_group, summary.members);
+            let consumed = offsets_of(summary, states.get(&id), ends).filter(|(_, partitions)| !partitions.is_empty());
+            let (group, has_members) = (groups.len(), members > 0);
+            topics.extend(consumed.map(|(topic, partitions)| Progress { group, has_members, topic, partitions }));
+            let labels = Labels::new(&[(if is_share_group { "sharegroup" } else { "consumergroup" }, &id)]);
+            groups.push(GroupLag { id, labels, is_share_group, members, topics: Vec::new() });
+        }
+        let mut omitted_partitions = omitted_partitions + topics.iter().map(|it| it.partitions.len()).sum::<usize>();
+        let omitted_topics = topics.len().saturating_sub(MAX_SERIES);
+        for (progress, sums) in selection::select(topics, MAX_SERIES) {
+            omitted_partitions -= progress.partitions.len();
+            let group = &mut groups[progress.group];
+            group.topics.extend(TopicLag::new(&group.labels, &progress, sums, image));
+        }
+        let times = HashMap::new();
+        Lag { read_at, groups, omitted_groups, omitted_topics, omitted_partitions, omitted_lookups: 0, times }
+    }
+
     pub(super) fn partition_count(&self) -> usize {
         self.groups.iter().flat_map(|group| &group.topics).map(|topic| topic.partitions.len()).sum()
     }
@@ -133,37 +170,43 @@ impl Lag {
     }
 }
 
-impl GroupLag {
-    /// `states` are those of a share group's partitions.
-    fn new(group: GroupSummary, states: &ByPartition<State>, ends: &ByPartition<i64>, image: &Image) -> GroupLag {
-        let GroupSummary { id, is_share_group, members, offsets, share_partitions } = group;
-        let labels = Labels::new(&[(if is_share_group { "sharegroup" } else { "consumergroup" }, &id)]);
-        let mut group = GroupLag { id, labels, is_share_group, members, topics: Vec::new() };
-        for (topic, index, offset) in offsets {
-            let records = ends.get(&(topic, index)).map(|end| end.saturating_sub(offset).max(0));
-            group.push(image, ((topic, index), offset), records);
-        }
-        for (topic, indexes) in share_partitions {
-            for key in indexes.into_iter().map(|index| (topic, index)) {
-                let Some(state) = states.get(&key).filter(|state| state.start_offset >= 0) else { continue };
-                group.push(image, (key, state.start_offset), ends.get(&key).and_then(|end| share_lag(state, *end)));
-            }
-        }
-        group
+impl TopicLag {
+    fn new(group: &Labels, progress: &Progress, sums: Sums, image: &Image) -> Option<TopicLag> {
+        let labels = group.with("topic", &image.topic_by_id(progress.topic)?.name);
+        let partition = |&Offset { index, offset, records }: &Offset| PartitionLag {
+            labels: labels.with("partition", &index),
+            position: ((progress.topic, index), offset),
+            records,
+            seconds: None,
+        };
+        let partitions = progress.partitions.iter().map(partition).collect();
+        Some(TopicLag { labels, sums, partitions })
     }
+}
 
-    /// The partitions of a topic must be pushed one after the other.
-    fn push(&mut self, image: &Image, position: Position, records: Option<i64>) {
-        let ((id, index), _) = position;
-        if self.topics.last().is_none_or(|topic| topic.id != id) {
-            let Some(topic) = image.topic_by_id(id) else { return };
-            self.topics.push(TopicLag { id, labels: self.labels.with("topic", &topic.name), partitions: Vec::new() });
-        }
-        if let Some(topic) = self.topics.last_mut() {
-            let labels = topic.labels.with("partition", &index);
-            topic.partitions.push(PartitionLag { labels, position, records, seconds: None });
-        }
-    }
+/// A group's offsets and their lag, by topic.
+fn offsets_of(
+    group: GroupSummary,
+    states: Option<&ByPartition<State>>,
+    ends: &ByPartition<i64>,
+) -> impl Iterator<Item = (Uuid, Vec<Offset>)> {
+    let committed = group.offsets.into_iter().map(move |(topic, partitions)| {
+        let offset = |(index, offset): (i32, i64)| Offset {
+            index,
+            offset,
+            records: ends.get(&(topic, index)).map(|end| end.saturating_sub(offset).max(0)),
+        };
+        (topic, partitions.into_iter().map(offset).collect())
+    });
+    let shared = group.share_partitions.into_iter().map(move |(topic, indexes)| {
+        let offset = |index| {
+            let state = states?.get(&(topic, index)).filter(|state| state.start_offset >= 0)?;
+            let records = ends.get(&(topic, index)).and_then(|end| share_lag(state, *end));
+            Some(Offset { index, offset: state.start_offset, records })
+        };
+        (topic, indexes.into_iter().filter_map(offset).collect())
+    });
+    committed.chain(shared)
 }
 
 /// Takes readings of the lag.
@@ -185,20 +228,18 @@ impl LagReader {
     pub(super) async fn read(self, previous: Option<Arc<Lag>>) -> Option<Lag> {
         let (read_at, image) = (self.broker.clock.monotonic(), self.broker.topics.image());
         let (coordinator, metadata) = (self.broker.groups.clone(), image.clone());
-        let GroupSummaries { groups, omitted_groups, omitted_partitions } =
-            spawn::blocking(move || coordinator.summaries(&metadata, MAX_SERIES)).await.ok()?;
-        let mut states = self.share_states(&groups).await;
+        // The steps that visit every offset run on other threads, because this one also serves the health checks.
+        let copy = move || {
+            let summaries = coordinator.summaries(&metadata);
+            (partitions_of(&summaries.groups), summaries)
+        };
+        let (partitions, summaries) = spawn::blocking(copy).await.ok()?;
+        let states = self.share_states(&summaries.groups).await;
         // After the offsets, so that no offset is ahead of its high watermark.
-        let partitions = partitions_of(&groups);
         let leaders = Leaders { broker: &self.broker, connection: Channel::broker_for_lag, timeout: STEP_TIMEOUT };
         let ends = leaders.high_watermarks(&partitions).await;
-        let times = HashMap::new();
-        let mut lag =
-            Lag { read_at, groups: Vec::new(), omitted_groups, omitted_partitions, omitted_lookups: 0, times };
-        for group in groups {
-            let states = states.remove(&group.id).unwrap_or_default();
-            lag.groups.push(GroupLag::new(group, &states, &ends, &image));
-        }
+        let compute = move || (Lag::new(read_at, summaries, &states, &ends, &image), ends);
+        let (mut lag, ends) = spawn::blocking(compute).await.ok()?;
         let lookups = lag.plan_lookups(&ends, previous.as_deref());
         let found = self.record_times(lookups).await;
         lag.set_seconds(found, self.broker.clock.now_ms());
@@ -261,8 +302,8 @@ impl LagReader {
 fn partitions_of(groups: &[GroupSummary]) -> Assignment {
     let mut partitions = Assignment::new();
     for group in groups {
-        for (topic, index, _) in &group.offsets {
-            partitions.entry(*topic).or_default().insert(*index);
+        for (topic, offsets) in &group.offsets {
+            partitions.entry(*topic).or_default().extend(offsets.iter().map(|(index, _)| index));
         }
         for (topic, indexes) in &group.share_partitions {
             partitions.entry(*topic).or_default().extend(indexes);
