@@ -4,7 +4,7 @@
 //! - [`reload`]: checks whether a new keystore or truststore may replace the one in use.
 //! - [`store`]: keystores and truststores, detected by content. `pem`, `pkcs12`, `jks` and `elliptic` decode the formats,
 //!   and `key_cost` bounds the work of decrypting a key from a request (`requested_keys`).
-//! - `signing`: loads private keys. `selection`: chooses one for a handshake.
+//! - `signing`: loads private keys. `selection`: chooses one for a handshake. `expiry`: the first expiry in its chain.
 //! - `trust`: verifies the peer's certificate, with `path` (the chain to a CA), `revocation` (CRLs), and `signatures` and `pss`
 //!   (the algorithms). `policies` and `client_rules` are Java's further checks of a path. `x509` splits certificates into their fields.
 //! - [`names`]: distinguished names in Java's format. `rules` maps them to principals, with the patterns of `java_regex`.
@@ -20,6 +20,7 @@
 
 mod client_rules;
 mod elliptic;
+mod expiry;
 mod explain;
 pub mod fuzzing;
 mod java_regex;
@@ -46,6 +47,7 @@ pub(crate) mod testing;
 mod trust;
 mod x509;
 
+pub use expiry::Expiry;
 pub use explain::explain;
 pub use rules::{NoRule, Rules};
 pub use settings::{Dialer, Server, Settings, TlsError};

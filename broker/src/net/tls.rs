@@ -18,7 +18,7 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::limits;
 use jackdaw_security::Principal;
 use jackdaw_security::tls::reload::Usage;
-use jackdaw_security::tls::{Dialer, Server, TlsError, explain};
+use jackdaw_security::tls::{Dialer, Expiry, Server, TlsError, explain};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
@@ -51,7 +51,7 @@ pub struct NoTls {
     pub error: TlsError,
 }
 
-/// The certificate of a listener.
+/// The certificate that expires first in the chain of a listener name.
 pub(crate) struct Certificate {
     pub(crate) listener: Arc<str>,
     pub(crate) subject: String,
@@ -282,13 +282,18 @@ impl Tls {
         }
     }
 
-    /// The certificate that each listener presents.
+    /// The certificate that needs renewal first, for each listener name that has a key.
     pub(crate) fn certificates(&self) -> Vec<Certificate> {
         let certificate = |(listener, endpoint): (&Arc<str>, &Arc<Endpoint>)| {
-            let server = endpoint.server()?;
-            Some(Certificate { listener: listener.clone(), subject: server.subject(), expires_s: server.validity()?.1 })
+            let Expiry { subject, expires_s, .. } = endpoint.active()?.expiry()?.clone();
+            Some(Certificate { listener: listener.clone(), subject, expires_s })
         };
         self.endpoints.iter().filter_map(certificate).collect()
+    }
+
+    /// Each listener name, and why it has rejected its current files or settings, if it has.
+    pub(crate) fn rejections(&self) -> impl Iterator<Item = (&str, Option<Arc<TlsError>>)> {
+        self.endpoints.iter().map(|(listener, endpoint)| (&**listener, endpoint.rejection()))
     }
 
     /// Warns of certificates that expire soon, and lets failed handshakes be logged again.

@@ -31,7 +31,7 @@ pub fn explain(error: &Error) -> String {
 fn of_certificate(error: &CertificateError) -> String {
     let known = match error {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
-            "the peer's certificate has expired: renew it"
+            "the peer's certificate has expired, or that of one of its CAs: renew it"
         }
         CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
             "the peer's certificate is not valid yet: wait, or correct the clocks"
@@ -66,7 +66,9 @@ fn of_alert(alert: Alert) -> String {
             "the peer does not trust the certificate of this node: its truststore needs the signing CA, and the \
              certificate must include the host that the peer connected to"
         }
-        Alert::CertificateExpired => "the peer reports that the certificate of this node has expired: renew it",
+        Alert::CertificateExpired => {
+            "the peer reports that the certificate of this node has expired, or that of one of its CAs: renew it"
+        }
         Alert::CertificateRevoked => "the peer reports that the certificate of this node is revoked: issue a new one",
         Alert::CertificateRequired => "the peer requires a client certificate: set ssl.keystore.location",
         Alert::HandshakeFailure | Alert::ProtocolVersion => {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, ConnectionCommon, Error, ServerConnection};
 
+use super::expiry::Expiry;
 use super::settings::{Dialer, Server, Settings, TlsError};
 use super::{explain, names};
 
@@ -34,6 +35,7 @@ pub struct Active {
     usage: Usage,
     server: Option<Arc<Server>>,
     dialer: Option<Dialer>,
+    expiry: Option<Expiry>,
 }
 
 /// The result of a reload. Both fields are set if only a part of the new settings is usable.
@@ -52,7 +54,7 @@ impl Active {
     pub fn new(settings: Settings, usage: Usage) -> Result<Active, TlsError> {
         let server = usage.accepts.then(|| settings.server().map(Arc::new)).transpose()?;
         let dialer = usage.connects.then(|| settings.dialer()).transpose()?;
-        Ok(Active { settings, usage, server, dialer })
+        Ok(Active { expiry: settings.first_expiry(), settings, usage, server, dialer })
     }
 
     /// The settings in use.
@@ -68,6 +70,11 @@ impl Active {
     /// The configuration for outgoing connections.
     pub fn dialer(&self) -> Option<&Dialer> {
         self.dialer.as_ref()
+    }
+
+    /// The certificate that needs renewal first; none without a key.
+    pub fn expiry(&self) -> Option<&Expiry> {
+        self.expiry.as_ref()
     }
 
     /// Whether it rejects every peer's certificate, because the configured truststore or revocation list is unusable.

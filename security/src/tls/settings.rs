@@ -10,6 +10,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ClientConfig, ServerConfig};
 
+use super::expiry::Expiry;
 use super::revocation::Revocations;
 use super::rules::{NoRule, Rules};
 use super::selection::Keys;
@@ -95,8 +96,6 @@ pub struct Server {
     pub config: Arc<ServerConfig>,
     /// For clients that know a quick group: see [`Server::config_for`].
     quick: Arc<ServerConfig>,
-    /// The first certificate of each key.
-    certificates: Vec<CertificateDer<'static>>,
     skipped: Vec<TlsError>,
     rules: Rules,
 }
@@ -152,6 +151,20 @@ impl Settings {
     /// The first certificate of each usable key.
     pub(super) fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         Ok(self.keys()?.map(|(keys, _)| keys.certificates()).unwrap_or_default())
+    }
+
+    /// The first expiry in the chains of the keys that have no successor in the keystore; none without a usable key.
+    pub(super) fn first_expiry(&self) -> Option<Expiry> {
+        let (Keys(keys), _) = self.keys().ok()??;
+        // A listener that requests no client certificate works without a usable truststore.
+        let trusted = self.trust().map(|trust| trust.listed).unwrap_or_default();
+        let chains =
+            Vec::from_iter(keys.iter().filter_map(|key| Some((&key.cert[0], Expiry::of(&key.cert, &trusted)?))));
+        let until = |certificate| names::validity(certificate).map(|(_, until)| until);
+        let is_renewed =
+            |old| chains.iter().any(|(new, _)| until(*new) > until(old) && check_names(new, old, false, false).is_ok());
+        let current = chains.iter().filter(|(own, _)| !is_renewed(*own));
+        current.map(|(_, expiry)| expiry).min_by_key(|expiry| expiry.expires_s).cloned()
     }
 
     /// Checks that `new`, the certificates of these settings, keep the subjects and the hosts of `old`, unless a setting allows
@@ -280,7 +293,6 @@ impl Settings {
         Ok(Server {
             quick: config(Arc::new(suites::without_slow_group(&provider)))?,
             config: config(provider)?,
-            certificates: keys.certificates(),
             skipped,
             rules,
         })
@@ -326,25 +338,6 @@ impl Server {
     /// No rule fits it.
     pub fn principal(&self, certificate: &CertificateDer<'_>) -> Result<Principal, NoRule> {
         self.rules.principal(certificate)
-    }
-
-    /// The subject of the certificate that needs renewal first.
-    pub fn subject(&self) -> String {
-        self.first_to_renew().and_then(names::subject).unwrap_or_default()
-    }
-
-    /// The validity of the certificate that needs renewal first, in seconds since 1970.
-    pub fn validity(&self) -> Option<(u64, u64)> {
-        self.first_to_renew().and_then(names::validity)
-    }
-
-    /// The certificate that expires first, of those that have no successor in the keystore.
-    fn first_to_renew(&self) -> Option<&CertificateDer<'static>> {
-        let expiry = |certificate: &CertificateDer<'_>| names::validity(certificate).map(|(_, until)| until);
-        let is_renewed = |old: &CertificateDer<'_>| {
-            self.certificates.iter().any(|new| expiry(new) > expiry(old) && check_names(new, old, false, false).is_ok())
-        };
-        self.certificates.iter().filter(|own| !is_renewed(own)).min_by_key(|own| expiry(own))
     }
 
     /// Why keys of the keystore are not used, if it has unusable ones among others.

@@ -20,7 +20,7 @@ use super::{names, signatures};
 
 /// A truststore, and the certificates that are revoked.
 pub(super) struct Trust {
-    listed: Vec<CertificateDer<'static>>,
+    pub(super) listed: Vec<CertificateDer<'static>>,
     /// The subjects of `listed`. A client chooses its certificate by them.
     subjects: Vec<DistinguishedName>,
     authorities: Authorities,

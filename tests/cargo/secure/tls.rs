@@ -1,9 +1,10 @@
 //! TLS listeners, and who is turned away from them.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::broker::repository;
+use jackdaw_test_support::broker::{binary, repository};
 use jackdaw_test_support::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_test_support::messages::{
     DescribeConfigsRequest, FetchRequest, IncrementalAlterConfigsRequest, MetadataRequest,
@@ -11,7 +12,7 @@ use jackdaw_test_support::messages::{
 };
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
-use jackdaw_test_support::{Broker, Client, ClusterOptions};
+use jackdaw_test_support::{Broker, Client, ClusterOptions, commands};
 use rcgen::{CertificateParams, DnType, KeyPair, date_time_ymd};
 use rustls::crypto::ring::kx_group::{SECP256R1, SECP384R1, X25519};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
@@ -75,6 +76,29 @@ fn the_metrics_have_the_expiry_of_the_certificate() {
     broker.wait_for_log("serving Prometheus metrics");
     let expiry = Scrape::of(&broker.said()).all("jackdaw_certificate_expiry_timestamp_seconds{listener=\"SSL\"");
     assert_eq!(expiry, [4_102_444_800.0]);
+}
+
+#[test]
+fn the_metrics_and_the_doctor_report_an_expired_root_and_a_rejected_renewal() {
+    let (files, authority) =
+        (Files::new(), Authority::with("root", |params| params.not_after = date_time_ymd(2020, 1, 1)));
+    let broker = with_certificate(&files, &authority, &[LISTENER]);
+    broker.wait_for_log("serving Prometheus metrics");
+    let metric = |series: &str| Scrape::of(&broker.said()).get(series);
+    let doctor = || {
+        let address = address_of(&broker, "PLAINTEXT").to_string();
+        commands::run(Command::new(binary()).args(["doctor", "-b", &address]), "").expect(1).out
+    };
+    let expiry = metric(r#"jackdaw_certificate_expiry_timestamp_seconds{listener="SSL",subject="CN=root"}"#);
+    assert_eq!(expiry, Some(1_577_836_800.0));
+    assert!(doctor().contains("CN=root is valid until 2020-01-01"), "{}", doctor());
+
+    for (name, is_rejected) in [("renamed", true), ("broker", false)] {
+        files.write("keystore.pem", authority.issue(name).pem());
+        let rejected = Some(f64::from(is_rejected));
+        broker.wait_for("the reload", || metric(r#"jackdaw_certificate_rejected{listener="SSL"}"#) == rejected);
+        assert_eq!(doctor().contains("the new certificate is for CN=renamed"), is_rejected, "{}", doctor());
+    }
 }
 
 #[test]

@@ -95,9 +95,14 @@ fn collect_connections(scrape: &mut Scrape, broker: &Broker) {
     scrape.counter("jackdaw_logins_total", "Successful authentications", broker.authentication.logins.get());
     let help = "Connections closed because authentication failed or timed out, or the session expired";
     scrape.counter("jackdaw_logins_refused_total", help, broker.authentication.refused.get());
-    let help = "Time at which the listener's certificate expires, since 1970";
+    let help = "Time of the first expiry in the listener's certificate chain, since 1970";
     let mut series = scrape.gauges("jackdaw_certificate_expiry_timestamp_seconds", help);
     for Certificate { listener, subject, expires_s } in broker.tls.certificates() {
         series.add(&Labels::new(&[("listener", &listener), ("subject", &subject)]), expires_s);
+    }
+    let help = "Whether the listener has rejected its current keystore, truststore or revocation list";
+    let mut series = scrape.gauges("jackdaw_certificate_rejected", help);
+    for (listener, rejection) in broker.tls.rejections() {
+        series.add(&Labels::new(&[("listener", &listener)]), rejection.is_some());
     }
 }

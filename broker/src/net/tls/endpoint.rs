@@ -20,6 +20,8 @@ pub(super) struct Endpoint {
     /// The configuration in use. `None` during startup, while the static settings are unusable and the dynamic ones are unknown.
     active: ArcSwapOption<Active>,
     pending: Mutex<Option<Pending>>,
+    /// Why the configured settings are not in use.
+    rejection: ArcSwapOption<TlsError>,
 }
 
 /// Changed settings that are not applied yet.
@@ -31,7 +33,8 @@ struct Pending {
 
 impl Endpoint {
     pub(super) fn new(listener: Arc<str>, usage: Usage, login: Option<usize>) -> Endpoint {
-        Endpoint { listener, usage, login, active: ArcSwapOption::empty(), pending: Mutex::default() }
+        let (active, rejection) = (ArcSwapOption::empty(), ArcSwapOption::empty());
+        Endpoint { listener, usage, login, active, pending: Mutex::default(), rejection }
     }
 
     pub(super) fn active(&self) -> Option<Arc<Active>> {
@@ -40,6 +43,10 @@ impl Endpoint {
 
     pub(super) fn server(&self) -> Option<Arc<Server>> {
         self.active()?.server().cloned()
+    }
+
+    pub(super) fn rejection(&self) -> Option<Arc<TlsError>> {
+        self.rejection.load_full()
     }
 
     pub(super) fn trusts_no_peer(&self) -> bool {
@@ -72,6 +79,7 @@ impl Endpoint {
         let mut pending = self.pending.lock();
         let Some(active) = self.active().filter(|active| *active.settings() != settings) else {
             *pending = None;
+            self.rejection.store(None);
             return;
         };
         let Some(seen) = pending.as_mut().filter(|seen| seen.settings == settings) else {
@@ -88,6 +96,7 @@ impl Endpoint {
         if let Some(active) = active {
             self.activate(active);
         }
+        self.rejection.store(rejected.clone().map(Arc::new));
         if let Some(error) = rejected.filter(|_| logs_rejection) {
             let listener = &*self.listener;
             if self.trusts_no_peer() {
@@ -106,7 +115,7 @@ impl Endpoint {
         for reason in active.server().into_iter().flat_map(|server| server.skipped_keys()) {
             tracing::warn!(listener = &*self.listener, %reason, "skipped one of the keys in the keystore");
         }
-        let subject = active.server().map(|server| server.subject());
+        let subject = active.server().and(active.expiry()).map(|expiry| expiry.holder.clone());
         self.active.store(Some(Arc::new(active)));
         if let Some(subject) = subject {
             tracing::info!(listener = &*self.listener, subject, "loaded the TLS key and certificate");

@@ -44,7 +44,8 @@ fn server_presents_the_valid_certificate_for_the_requested_host() {
     let [other, old, good] = [for_other_host(), expired(), named("node")].map(|params| issue(&ca, &params));
     let server = with_keys(&[&other, &old, &good], &ca.pem());
     assert_eq!(connect(&with_keys(&[&good], &ca.pem()), &server).unwrap(), identity(&good).chain[0]);
-    assert_eq!(server.server().unwrap().validity(), names::validity(&identity(&other).chain[0]), "the next to renew");
+    let (_, until) = names::validity(&identity(&other).chain[0]).unwrap();
+    assert_eq!(server.first_expiry().unwrap().expires_s, until, "the next to renew");
 }
 
 #[test]
