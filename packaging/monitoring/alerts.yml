@@ -187,6 +187,15 @@ groups:
           summary: "{{ $labels.instance }} cannot compact {{ $value }} partitions"
           description: These logs grow without limit.
 
+      - alert: JackdawTransactionHanging
+        expr: sum by (job) (kafka_server_replicamanager_partitionswithlatetransactionscount) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Hanging transactions block {{ $value }} partitions"
+          description: The last stable offset cannot advance, so read_committed consumers and compaction wait. Run jackdaw txn find-hanging.
+
       - alert: JackdawGroupLagging
         expr: max by (job, consumergroup, topic) (jackdaw_consumergroup_lag_seconds) > 900
         for: 10m
@@ -333,8 +342,17 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days"
+          summary: "Certificate {{ $labels.subject }} in the chain of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days"
           description: Clients and other nodes reject an expired certificate.
+
+      - alert: JackdawCertificateRejected
+        expr: jackdaw_certificate_rejected == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has rejected the new TLS files of listener {{ $labels.listener }}"
+          description: The renewal is not in effect, and the next restart may fail. The node's log has the reason.
 
       - alert: JackdawDescriptorsLow
         expr: process_open_fds / process_max_fds > 0.9 and on (job, instance) jackdaw_build_info

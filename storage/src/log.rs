@@ -238,7 +238,7 @@ impl Log {
         let offsets = Offsets::new(parts.start, parts.local_start, parts.high_watermark, end, parts.flushed);
         let mut writer = parts.writer;
         writer.producers.on_high_watermark(offsets.high_watermark());
-        offsets.publish_first_unstable(writer.producers.first_unstable_offset());
+        offsets.publish_first_unstable(&writer.producers);
         let is_synced = writer.closed_at == Some(end) && !writer.has_more_than_records();
         let is_known = !parts.topic_id.is_nil();
         Log {
@@ -346,6 +346,11 @@ impl Log {
         let high_watermark = self.high_watermark();
         let stable = high_watermark.min(self.offsets.first_unstable());
         stable.max(self.log_start_offset())
+    }
+
+    /// When the oldest open transaction last got a batch, in ms since 1970; `None` if none is open. It takes no lock.
+    pub fn oldest_transaction_written_ms(&self) -> Option<i64> {
+        self.offsets.oldest_transaction_written_ms()
     }
 
     /// The recovery point: all records below it are synced in the log's own files.
@@ -530,7 +535,7 @@ impl Log {
     }
 
     fn publish_stability(&self, producers: &Producers) {
-        self.offsets.publish_first_unstable(producers.first_unstable_offset());
+        self.offsets.publish_first_unstable(producers);
         self.has_unreplicated.store(producers.has_unreplicated(), Ordering::Release);
     }
 }

@@ -368,6 +368,13 @@ impl Producers {
         ongoing.into_iter().chain(unreplicated).min()
     }
 
+    /// When the oldest open transaction last got a batch, in ms since 1970. Its producer may replay old events, so the batch's
+    /// timestamp decides only if this process has not appended it.
+    pub(crate) fn oldest_transaction_written_ms(&self) -> Option<i64> {
+        let producer = self.by_id.get(self.ongoing.values().next()?)?;
+        Some(producer.last_timestamp.max(producer.seen_ms)).filter(|ms| *ms > 0)
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.by_id.len()
     }

@@ -4,6 +4,8 @@ use std::ops::Range;
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release, SeqCst};
 
+use crate::producers::Producers;
+
 /// Invariant: log start <= local start <= high watermark <= log end. A reader may see it violated in the middle of an update.
 pub(crate) struct Offsets {
     start: AtomicI64,
@@ -13,6 +15,8 @@ pub(crate) struct Offsets {
     end: AtomicI64,
     /// The first offset of the earliest open or unreplicated transaction; `i64::MAX` if there is none.
     first_unstable: AtomicI64,
+    /// [`Producers::oldest_transaction_written_ms`], or 0.
+    oldest_transaction_written_ms: AtomicI64,
     /// The offset below which everything is synced: data, producer snapshots, leader epochs and directory entries.
     recovery_point: AtomicI64,
     /// The local start offset when the log was loaded, or a lower offset at which it was later restarted empty. Segments below it
@@ -33,6 +37,7 @@ impl Offsets {
             high_watermark: high_watermark.clamp(local_start, end).into(),
             end: end.into(),
             first_unstable: i64::MAX.into(),
+            oldest_transaction_written_ms: 0.into(),
             recovery_point: recovery_point.into(),
             loaded_start: local_start.into(),
             loaded_end: end.into(),
@@ -67,6 +72,10 @@ impl Offsets {
     #[inline]
     pub(super) fn first_unstable(&self) -> i64 {
         self.first_unstable.load(Acquire)
+    }
+
+    pub(super) fn oldest_transaction_written_ms(&self) -> Option<i64> {
+        Some(self.oldest_transaction_written_ms.load(Relaxed)).filter(|ms| *ms > 0)
     }
 
     /// The log start offset, with a relaxed load. The caller holds the append lock, as for the next two methods.
@@ -104,8 +113,9 @@ impl Offsets {
     }
 
     #[inline]
-    pub(super) fn publish_first_unstable(&self, offset: Option<i64>) {
-        self.first_unstable.store(offset.unwrap_or(i64::MAX), Release);
+    pub(super) fn publish_first_unstable(&self, producers: &Producers) {
+        self.first_unstable.store(producers.first_unstable_offset().unwrap_or(i64::MAX), Release);
+        self.oldest_transaction_written_ms.store(producers.oldest_transaction_written_ms().unwrap_or(0), Relaxed);
     }
 
     /// Raises the high watermark, at most to the log end offset. Returns whether it rose.

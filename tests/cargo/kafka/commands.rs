@@ -91,7 +91,9 @@ fn transactions_are_seen_and_ended(address: SocketAddr) {
     assert_eq!(asked(address, &["txn", "list", "--longer-than", "1h"]), json!([]));
     let described = asked(address, &["txn", "describe", "at-work"]);
     assert_eq!((&described[0]["partitions"], &described[0]["timeout_ms"]), (&json!({"open": [0]}), &600_000.into()));
-    assert_eq!(asked(address, &["txn", "find-hanging", "--older-than", "0s"]), json!([]));
+    let found = asked(address, &["txn", "find-hanging", "--older-than", "0s"]);
+    assert_eq!((&found[0]["transactional_id"], &found[0]["hanging"]), (&"at-work".into(), &false.into()), "{found}");
+    assert_eq!(asked(address, &["txn", "find-hanging", "--older-than", "1h"]), json!([]));
 
     let mut stray = Transactional::new(Client::connect(address), "stray");
     stray.produce_unannounced("hanging", Codec::None, 1_000, &[("k", Some("v"))]);
@@ -100,7 +102,7 @@ fn transactions_are_seen_and_ended(address: SocketAddr) {
     assert_eq!(jackdaw(address, &["consume", "hanging", "-e"]), "");
     let aborted = asked(address, &["txn", "abort", "hanging", "0", "--start-offset", "0", "--yes"]);
     assert_eq!(aborted[0]["result"], "aborted");
-    assert_eq!(asked(address, &["txn", "find-hanging", "--older-than", "0s"]), json!([]));
+    assert_eq!(asked(address, &["txn", "find-hanging", "hanging", "--older-than", "0s"]), json!([]));
     assert_eq!(asked(address, &["txn", "producers", "hanging"])[0]["start_offset"], Value::Null);
 }
 

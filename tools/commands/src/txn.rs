@@ -52,7 +52,7 @@ enum TxnCommand {
     },
     /// Show the active producers of a topic's partitions
     Producers(open::ProducersArgs),
-    /// Find hanging transactions, which no coordinator will complete and which block read_committed consumers
+    /// Find the open transactions that block read_committed consumers, including hanging ones, which no coordinator will complete
     FindHanging(open::FindHangingArgs),
     /// Abort an open transaction in all its partitions, and fence its transactional id if a coordinator knows it
     Abort(abort::AbortArgs),

@@ -12,6 +12,7 @@ use super::controller::reports_for_cluster;
 use crate::broker::Broker;
 use crate::metrics::scrape::{Labels, MAX_SERIES, Scrape};
 use crate::topics::{FindError, Registry};
+use crate::transactions::blocking::Blocking;
 
 /// A partition whose state this node reports.
 struct Reported<'a> {
@@ -20,6 +21,9 @@ struct Reported<'a> {
     min_isr: Option<usize>,
     /// The log start offset and the high watermark; `None` for an offline partition.
     offsets: Option<(i64, i64)>,
+    /// The offsets between the last stable offset and the high watermark; `None` for an offline partition.
+    unstable: Option<i64>,
+    has_late_transaction: bool,
 }
 
 impl Reported<'_> {
@@ -71,7 +75,8 @@ impl<'a> Rows<'a> {
             for (index, state) in (0..).zip(&image.partitions) {
                 let local = topic.map(|topic| topic.partition(index));
                 rows.offline_replicas += usize::from(matches!(local, Some(Err(FindError::Offline))));
-                let log = local.and_then(Result::ok).map(|partition| partition.log());
+                let local = local.and_then(Result::ok);
+                let log = local.map(|partition| partition.log());
                 if log.is_none() && !reports(state) {
                     continue;
                 }
@@ -82,7 +87,12 @@ impl<'a> Rows<'a> {
                     let min_isr = configured.filter(|_| leads).map(|min_isr| min_isr.min(state.replicas.len()));
                     let offsets =
                         log.as_ref().filter(|_| leads).map(|log| (log.log_start_offset(), log.high_watermark()));
-                    rows.reported.push((labels.clone(), Reported { state, min_isr, offsets }));
+                    // The high watermark is read first, so that a concurrent append does not look like a transaction.
+                    let unstable =
+                        offsets.zip(log.as_ref()).map(|((_, end), log)| (end - log.last_stable_offset()).max(0));
+                    let has_late_transaction = local.and_then(|it| Blocking::of(broker, it)) == Some(Blocking::Late);
+                    rows.reported
+                        .push((labels.clone(), Reported { state, min_isr, offsets, unstable, has_late_transaction }));
                 }
                 if let Some(log) = log {
                     let (bytes, end) = (log.size_bytes(), log.log_end_offset());
@@ -101,7 +111,9 @@ impl<'a> Rows<'a> {
         }
         if rows.reported.len() > MAX_SERIES {
             // The limit must not hide the partitions that need attention.
-            rows.reported.sort_by_key(|(_, partition)| (!partition.is_offline(), !partition.is_under_replicated()));
+            rows.reported.sort_by_key(|(_, partition)| {
+                (!partition.is_offline(), !partition.has_late_transaction, !partition.is_under_replicated())
+            });
         }
         rows
     }
@@ -135,6 +147,12 @@ fn collect_totals(scrape: &mut Scrape, broker: &Broker, rows: &Rows<'_>) {
     gauge("atminisrpartitioncount", "Led partitions whose ISR size is min.insync.replicas", count);
     let count = led().filter(|it| !it.state.adding().is_empty() || !it.state.removing().is_empty()).count();
     gauge("reassigningpartitions", "Led partitions that are being reassigned", count);
+    let count = led().filter(|it| it.has_late_transaction).count();
+    gauge(
+        "partitionswithlatetransactionscount",
+        "Led partitions with a transaction that has outlived every timeout",
+        count,
+    );
 
     let changes = broker.topics.changes();
     for (name, help, counter) in [
@@ -189,4 +207,6 @@ fn collect_states(scrape: &mut Scrape, rows: &[(Labels, Reported<'_>)]) {
     scrape.gauge_rows("kafka_cluster_partition_atminisr", help, rows, |it| it.is_at_min_isr());
     scrape.gauge_rows("kafka_topic_partition_oldest_offset", "The log start offset", rows, |it| Some(it.offsets?.0));
     scrape.gauge_rows("kafka_topic_partition_current_offset", "The high watermark", rows, |it| Some(it.offsets?.1));
+    let help = "Offsets between the last stable offset and the high watermark";
+    scrape.gauge_rows("kafka_cluster_partition_laststableoffsetlag", help, rows, |it| it.unstable);
 }

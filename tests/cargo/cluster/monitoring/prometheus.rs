@@ -224,6 +224,23 @@ fn a_nearly_full_budget_fires_one_alert_for_all_brokers() {
     assert_rules_yield(&series, r#"count by (alertname, contents) (ALERTS{alertstate="firing"})"#, &[expected]);
 }
 
+#[test]
+fn a_late_transaction_and_a_rejected_certificate_fire_their_alerts_unless_they_are_brief() {
+    let names = ["kafka_server_replicamanager_partitionswithlatetransactionscount", "jackdaw_certificate_rejected"];
+    let series = names.iter().flat_map(|name| {
+        [("lasting", "1+0x15"), ("brief", "0+0x13 1 1")]
+            .map(|(job, values)| serde_json::json!({ "series": format!("{name}{{job={job:?}}}"), "values": values }))
+    });
+    let expected = ["TransactionHanging", "CertificateRejected"]
+        .map(|alert| format!(r#"{{alertname="Jackdaw{alert}",job="lasting"}}"#))
+        .map(|labels| serde_json::json!({ "labels": labels, "value": 1 }));
+    assert_rules_yield(
+        &Vec::from_iter(series),
+        r#"count by (alertname, job) (ALERTS{alertstate="firing"})"#,
+        &expected,
+    );
+}
+
 /// Evaluates the alert rules over series with a value for every minute, and checks the query's result after 15 minutes.
 fn assert_rules_yield(series: &[Value], query: &str, expected: &[Value]) {
     let test = serde_json::json!({

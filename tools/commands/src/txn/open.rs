@@ -1,5 +1,5 @@
-//! `jackdaw txn producers` and `find-hanging`: the producer state of partitions, and the open transactions in it that no
-//! coordinator will complete.
+//! `jackdaw txn producers` and `find-hanging`: the producer state of partitions, and the open transactions in it that block
+//! consumers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,6 +10,7 @@ use jackdaw_protocol::messages::{DescribeProducersRequest, ProducerId, ResponseE
 use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
 use serde::Serialize;
 
+use super::Described;
 use crate::position;
 
 /// Partitions asked for at a time.
@@ -29,8 +30,8 @@ pub(super) struct FindHangingArgs {
     /// Topics to check; may be patterns [default: all, including internal topics]
     #[arg(value_name = "TOPIC")]
     topics: Vec<String>,
-    /// Ignore transactions whose last record is newer than this; use the brokers' transaction.max.timeout.ms
-    #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = human::length)]
+    /// Ignore transactions that began within this time, and hanging ones whose last record is that new
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = human::length)]
     older_than: i64,
 }
 
@@ -48,6 +49,55 @@ pub(super) struct Producer {
     last_timestamp: i64,
     /// Where its open transaction begins.
     pub(super) start_offset: Option<i64>,
+}
+
+/// An open transaction that blocks a partition.
+#[derive(Debug, Serialize)]
+struct Blocking {
+    #[serde(flatten)]
+    producer: Producer,
+    /// Whether no coordinator will complete it.
+    hanging: bool,
+    /// Null if no coordinator knows the producer.
+    transactional_id: Option<String>,
+    /// When its coordinator aborts it, in ms since 1970; null if it hangs.
+    timeout_at_ms: Option<i64>,
+}
+
+impl Blocking {
+    /// `None` if the transaction is newer than `before_ms`. `known` is the coordinator's state of the producer.
+    fn of(producer: Producer, known: Option<&Described>, before_ms: i64) -> Option<Blocking> {
+        let has_partition =
+            |it: &&Described| it.partitions.get(&producer.topic).is_some_and(|all| all.contains(&producer.partition));
+        let live = known.filter(has_partition);
+        // A producer chooses the timestamps of its records, so the coordinator's time is better.
+        let started_ms = live.and_then(|it| it.started_ms);
+        (started_ms.unwrap_or(producer.last_timestamp) <= before_ms).then(|| Blocking {
+            hanging: live.is_none(),
+            transactional_id: known.map(|it| it.transactional_id.clone()),
+            timeout_at_ms: live.zip(started_ms).map(|(it, started_ms)| started_ms.saturating_add(it.timeout_ms.into())),
+            producer,
+        })
+    }
+
+    fn row(&self, now_ms: i64) -> Vec<String> {
+        let Blocking { producer, hanging, transactional_id, timeout_at_ms } = self;
+        let state = match timeout_at_ms {
+            _ if *hanging => "hanging".to_owned(),
+            Some(ms) if *ms > now_ms => format!("times out in {}", human::duration(ms - now_ms)),
+            _ => "ending".to_owned(),
+        };
+        vec![
+            producer.topic.clone(),
+            producer.partition.to_string(),
+            producer.start_offset.map(|offset| offset.to_string()).unwrap_or_default(),
+            producer.producer_id.to_string(),
+            producer.producer_epoch.to_string(),
+            human::duration(now_ms.saturating_sub(producer.last_timestamp).max(0)),
+            transactional_id.clone().unwrap_or_default(),
+            state,
+        ]
+    }
 }
 
 /// The producers of these partitions; partitions that a broker does not describe are counted.
@@ -156,41 +206,65 @@ pub(super) async fn find_hanging(client: &Client, args: &FindHangingArgs, output
     let is_meant = |topic: &&Topic| args.topics.is_empty() || chosen.contains(&topic.name.as_str());
     let wanted: Vec<(&Topic, Vec<i32>)> =
         topics.values().filter(is_meant).map(|topic| (topic, topic.partitions.keys().copied().collect())).collect();
-    let old = human::now_ms() - args.older_than;
-    let mut open = remembered(client, &wanted, &mut tally).await?;
-    open.retain(|it| it.start_offset.is_some() && it.last_timestamp < old);
-    let expected = if open.is_empty() { BTreeSet::new() } else { expected(client, &open, &mut tally).await? };
-    open.retain(|it| !expected.contains(&(it.producer_id, it.topic.clone(), it.partition)));
+    let blocking = blocking(client, &wanted, args.older_than, &mut tally).await?;
     if output.is_json() {
-        output::json(&open)?;
+        output::json(&blocking)?;
         return tally.finish();
     }
-    if open.is_empty() {
-        output::line("no hanging transactions")?;
+    if blocking.is_empty() {
+        output::line(&format!(
+            "no hanging transactions, and none open for longer than {}",
+            human::duration(args.older_than)
+        ))?;
         return tally.finish();
     }
-    let row = |it: &Producer| {
-        vec![
-            it.topic.clone(),
-            it.partition.to_string(),
-            it.start_offset.map(|offset| offset.to_string()).unwrap_or_default(),
-            it.producer_id.to_string(),
-            it.producer_epoch.to_string(),
-            human::duration((human::now_ms() - it.last_timestamp).max(0)),
-        ]
-    };
-    let rows: Vec<Vec<String>> = open.iter().map(row).collect();
-    output::table(&["TOPIC", "PARTITION", "START-OFFSET", "PRODUCER-ID", "EPOCH", "SILENT-FOR"], &rows)?;
+    let rows = Vec::from_iter(blocking.iter().map(|it| it.row(human::now_ms())));
+    let headers =
+        ["TOPIC", "PARTITION", "START-OFFSET", "PRODUCER-ID", "EPOCH", "SILENT-FOR", "TRANSACTIONAL-ID", "STATE"];
+    output::table(&headers, &rows)?;
     output::line("abort one with `jackdaw txn abort TOPIC PARTITION --start-offset OFFSET`")?;
+    if blocking.iter().any(|it| !it.hanging) {
+        output::line(
+            "a transaction that is not hanging may still commit: abort it only if its application has stopped for good",
+        )?;
+    }
     tally.finish()
 }
 
-/// The partitions in which coordinators will still end a transaction of these producers.
-async fn expected(
+/// The transactions in these partitions that are older than `older_than_ms`.
+async fn blocking(
     client: &Client,
-    open: &[Producer],
+    wanted: &[(&Topic, Vec<i32>)],
+    older_than_ms: i64,
     tally: &mut Tally,
-) -> Result<BTreeSet<(i64, String, i32)>, CliError> {
+) -> Result<Vec<Blocking>, CliError> {
+    let mut open = remembered(client, wanted, tally).await?;
+    open.retain(|it| it.start_offset.is_some());
+    if open.is_empty() {
+        return Ok(Vec::new());
+    }
+    let before_ms = human::now_ms().saturating_sub(older_than_ms);
+    let known = known(client, &mut open, tally).await?;
+    // A transaction that has ended meanwhile is unknown to its coordinator too, so the partitions are read again.
+    let key = |it: &Producer| (it.topic.clone(), it.partition, it.producer_id, it.start_offset);
+    let partitions = BTreeSet::from_iter(open.iter().map(|it| (it.topic.as_str(), it.partition)));
+    let again = Vec::from_iter(wanted.iter().map(|(topic, all)| {
+        (*topic, all.iter().copied().filter(|index| partitions.contains(&(topic.name.as_str(), *index))).collect())
+    }));
+    let still_open = BTreeSet::from_iter(remembered(client, &again, tally).await?.iter().map(key));
+    let blocking = |it: Producer| {
+        let known = known.get(&it.producer_id);
+        Blocking::of(it, known, before_ms)
+    };
+    Ok(open.into_iter().filter(|it| still_open.contains(&key(it))).filter_map(blocking).collect())
+}
+
+/// The coordinators' state of these producers, by producer id. Removes the producers whose state cannot be read.
+async fn known(
+    client: &Client,
+    open: &mut Vec<Producer>,
+    tally: &mut Tally,
+) -> Result<BTreeMap<i64, Described>, CliError> {
     let ids: BTreeSet<i64> = open.iter().map(|it| it.producer_id).collect();
     let mut untold = Tally::default();
     let listed = super::listed(client, ids.iter().copied().map(ProducerId).collect(), None, &mut untold).await?;
@@ -205,22 +279,17 @@ async fn expected(
                 .to_owned(),
         ));
     }
-    let mut expected = BTreeSet::new();
+    let mut known = BTreeMap::new();
     for it in listed {
         match super::describe_one(client, &it.transactional_id).await {
-            Ok(described) => {
-                for (topic, partitions) in described.partitions {
-                    expected.extend(partitions.into_iter().map(|index| (described.producer_id, topic.clone(), index)));
-                }
-            }
+            Ok(described) => drop(known.insert(described.producer_id, described)),
             // It expired just now.
             Err(error) if error.code() == Some(ResponseError::TransactionalIdNotFound) => {}
             Err(error) => {
                 tally.failed(&error);
-                let own = open.iter().filter(|open| open.producer_id == it.producer_id);
-                expected.extend(own.map(|open| (open.producer_id, open.topic.clone(), open.partition)));
+                open.retain(|open| open.producer_id != it.producer_id);
             }
         }
     }
-    Ok(expected)
+    Ok(known)
 }
