@@ -106,3 +106,17 @@ fn a_page_that_the_index_lacks_is_found() {
     assert_eq!(unlisted("top.md", "[top](top.md)"), None);
     assert!(unlisted("top.md", "[top](reference/top.md)").is_some());
 }
+
+#[test]
+fn the_example_for_mirror_maker_excludes_every_topic_config_that_kafka_lacks() {
+    let example = std::fs::read_to_string(top().join("examples/mirror-maker.properties")).unwrap();
+    let excluded = Vec::from_iter(example.split_once("#config.properties.exclude=").unwrap().1.split([',', ' ', '\n']));
+    let is_excluded = |name: &&str| {
+        excluded.iter().any(|it| it == name || it.strip_suffix(".*").is_some_and(|prefix| name.starts_with(prefix)))
+    };
+    let settings = read("reference/settings.md");
+    let rows = settings.split("\n## ").find(|section| section.starts_with("Topic settings\n")).unwrap().lines();
+    let own = Vec::from_iter(rows.filter(|row| row.contains("Jackdaw only")).filter_map(|row| row.split('`').nth(1)));
+    assert!(own.contains(&"deletion.protection.enable"), "{own:?}");
+    assert_eq!(Vec::from_iter(own.into_iter().filter(|name| !is_excluded(name))), [""; 0]);
+}

@@ -80,7 +80,11 @@ pub async fn move_warnings(client: &Client, topics: &BTreeMap<String, Topic>, mo
             &|it| config(it, MIN_ISR).and_then(|min| min.parse().ok()) > Some(it.from.len()),
             "partitions with fewer replicas than min.insync.replicas reject acks=all during their unthrottled copy",
         ),
-        warning(&|it| leader(it) < Some(0), "partitions without a leader move only when they have one again"),
+        warning(
+            &|it| leader(it) < Some(0),
+            "partitions without a leader move only when they have one again; if their replicas are lost for good, run \
+             `jackdaw topic elect TOPIC --partition N --unclean --replica NODE` for a new replica, which starts empty",
+        ),
         warning(&|it| config(it, PINNED).is_some_and(|it| it == "true"), "pinned partitions move too"),
     ];
     let unknown = survey.take_unknown().into_iter().map(|it| format!("cannot check {}: {}", it.what, it.reason));

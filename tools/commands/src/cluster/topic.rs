@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{ArgGroup, Args};
 use jackdaw_admin::elections::{self, Overview, Status};
-use jackdaw_client::{Client, Topic, pattern};
+use jackdaw_client::{Client, Topic, escape, pattern};
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
 use serde_json::{Value, json};
@@ -168,7 +168,11 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         let is_offline = |it: &&(String, i32)| !elected.contains(it) && leader(it).is_some_and(|leader| leader < 0);
         if let Some((topic, index)) = due.iter().find(is_offline) {
             return Err(CliError::Failed(format!(
-                "{topic}-{index} still has no leader, because its log is offline: restore its log directory. The broker's log names it, and any alternative"
+                "{topic}-{index} still has no leader, because no log is available: start the broker, or restore the log directory \
+                 that the broker's log names. If all replicas are lost for good, continue with an empty partition: start `jackdaw topic \
+                 reassign --partition {index} --replicas NODE {name}` for a running broker, and while that waits, run `jackdaw topic \
+                 elect --partition {index} --unclean --replica NODE {name}`",
+                name = escape::last_argument(topic)
             )));
         }
     }
