@@ -42,10 +42,12 @@ pub mod misuse;
 pub mod otlp;
 pub mod pattern;
 pub mod placement;
+pub mod problem_report;
 pub mod produce;
 pub mod records;
 pub mod splice;
 pub mod store_report;
+pub mod symptom_report;
 pub mod task_report;
 pub mod wire;
 

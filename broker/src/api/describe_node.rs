@@ -3,6 +3,8 @@
 //! The response is built on a blocking thread. Topics that the principal may not describe are left out, but count in
 //! the node's totals.
 
+mod problems;
+
 use std::cmp::Reverse;
 use std::time::Duration;
 
@@ -18,7 +20,7 @@ use jackdaw_protocol::messages::describe_node_response::{
     ApiStatistics, DiscardIncident, ErrorCount, ListenerCertificate, StrayPartitions, TopicTraffic,
 };
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse, ResponseError, StrBytes, TopicName};
-use jackdaw_security::acl::{Operation, ResourceType};
+use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 use jackdaw_storage::discard::{Entry, Reason, Severity};
 use jackdaw_storage::{LogDir, ProcessUsage};
 
@@ -29,6 +31,7 @@ use crate::broker::Broker;
 use crate::budgets;
 use crate::errors;
 use crate::metrics::requests::ApiTotals;
+use crate::metrics::symptoms;
 use crate::partition::traffic::{Flow, TrafficTotals};
 use crate::schemas::audit;
 use crate::topics::{Registry, Topic};
@@ -48,9 +51,11 @@ impl Handler for DescribeNodeRequest {
         }
         let max_topics = usize::try_from(self.max_topics).unwrap_or(0).min(MAX_TOPICS);
         let wants_budgets = self.has_field(fields::WANTS_FULL_BUDGETS);
+        let wants_problems = self.has_field(fields::WANTS_PROBLEMS);
         let response = ctx.offload(move |ctx| {
+            let problems = wants_problems.then(|| Json::of(&problems::report(ctx)));
             let budgets = wants_budgets.then(|| Json::of(&budgets::nearly_full(ctx.broker)));
-            describe(ctx, max_topics).with_field(fields::FULL_BUDGETS, budgets)
+            describe(ctx, max_topics).with_field(fields::FULL_BUDGETS, budgets).with_field(fields::PROBLEMS, problems)
         });
         let audit = self.has_field(fields::WANTS_SCHEMA_AUDIT).then(|| {
             // The examples quote schemas, all of which this permission reveals.
@@ -118,8 +123,11 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let recovered = recovered_dirs(broker);
     let discarded = Some(broker.topics.view().discarded_acks());
     let discarded = discarded.filter(|it| broker.clock.monotonic() < it.last_at + REPORT_PERIOD);
+    // A log message may name anything, and only this permission lets a principal grant itself all others.
+    let may_read_log = ctx.would_be_allowed(Operation::Alter, ResourceType::Cluster, CLUSTER);
     DescribeNodeResponse::default()
         .with_field(fields::CLOCK, broker.clock.now_ms())
+        .with_field(fields::SYMPTOMS, Json::of(&symptoms::report(may_read_log)))
         .with_nondefault(fields::DISCARDED_ACKS, discarded.map_or(0, |it| it.records))
         .with_field(fields::DEGRADED_DIRS, (!degraded.is_empty()).then(|| Json::of(&degraded)))
         .with_field(fields::RECOVERED_DIRS, (!recovered.is_empty()).then(|| Json::of(&recovered)))

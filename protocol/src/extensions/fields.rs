@@ -138,6 +138,7 @@ tagged_fields! {
     DescribeNodeRequest in DescribeNode Request {
         WANTS_SCHEMA_AUDIT: () = 11, "Requests `SCHEMA_AUDIT`.";
         WANTS_FULL_BUDGETS: () = 18, "Requests `FULL_BUDGETS`.";
+        WANTS_PROBLEMS: () = 21, "Requests `PROBLEMS`.";
     }
     DescribeNodeResponse in DescribeNode Response {
         DELETION_HOLD: i64 = 1, "The time until which a restored cluster deletes nothing, in milliseconds.";
@@ -157,6 +158,8 @@ tagged_fields! {
         RECOVERED_DIRS: Json = 17, "This broker's log directories that were degraded in the last day (a list of `DegradedDirectory`).";
         FULL_BUDGETS: Json = 18, "The memory budgets that are nearly full (a list of `BudgetReport`).";
         CLOCK: i64 = 19, "The time by the node's clock, in milliseconds since the epoch.";
+        SYMPTOMS: Json = 20, "The errors that the node keeps logging or returning by its own fault (a list of `SymptomReport`).";
+        PROBLEMS: Json = 21, "Stuck transactions, uncleanable partitions and rejected TLS files (`ProblemReport`).";
     }
     Tags in InitializeShareGroupState Request.topics.partitions, in ReadShareGroupState Request.topics.partitions,
         in ReadShareGroupState Response.results.partitions {

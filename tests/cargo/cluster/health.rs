@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-use jackdaw_test_support::{Cluster, broker};
+use jackdaw_test_support::{Cluster, ClusterOptions, Options, broker};
 use serde_json::Value;
 
 use crate::{another, numbered};
@@ -25,7 +25,7 @@ fn a_dead_node_is_reported_until_it_is_back_in_sync() {
     cluster.produce("orders", 0, &numbered(0, 10));
     cluster.jackdaw(&["group", "reset", "readers", "orders", "--offset", "beginning", "--yes"]);
     assert_eq!(cluster.jackdaw(&["cluster", "health", "--wait", "30s"]), "healthy: 3 nodes, 6 partitions\n");
-    assert_eq!(cluster.jackdaw(&["doctor"]), "no findings; 24 of 24 checks passed\n");
+    assert_eq!(cluster.jackdaw(&["doctor"]), "no findings; 31 of 31 checks passed\n");
     let status: Value = serde_json::from_str(&cluster.jackdaw(&["cluster", "status", "--json"])).unwrap();
     for node in status["nodes"].as_array().unwrap() {
         assert_eq!(node["version"], env!("CARGO_PKG_VERSION"));
@@ -65,4 +65,26 @@ fn health_waits_for_a_node_that_is_not_running_yet() {
     cluster.launch(1);
     assert!(waiting.wait().unwrap().success());
     assert!(first.unwrap().unwrap().starts_with("jackdaw: waiting: cannot connect"));
+}
+
+#[test]
+fn doctor_reports_an_address_that_reaches_another_broker_until_it_is_corrected() {
+    let mut cluster = ClusterOptions::nodes(3).separate_listeners().start();
+    let other_cluster = Options::new().start();
+    let advertise = |cluster: &mut Cluster, address: String| {
+        let internal = cluster.internal_address(3);
+        cluster.stop(3);
+        cluster.configure(3, "advertised.listeners", format!("PLAINTEXT://{address},INTERNAL://{internal}"));
+        cluster.start_node(3);
+    };
+    // With another name, the address is no duplicate.
+    let wrong = [(cluster.address(2).port(), "broker 2"), (other_cluster.port(), "a broker of cluster")];
+    for (port, reached) in wrong {
+        advertise(&mut cluster, format!("localhost:{port}"));
+        let summary = format!("the address of broker 3 reaches {reached}");
+        cluster.wait_for(&summary, |it| it.try_jackdaw(&["doctor"]).err().filter(|it| it.contains(&summary)));
+    }
+    let own = cluster.address(3).to_string();
+    advertise(&mut cluster, own);
+    cluster.wait_for("the doctor to pass", |it| it.try_jackdaw(&["doctor"]).ok());
 }

@@ -19,7 +19,9 @@ use jackdaw_protocol::guard::shape::{self, Holds};
 use jackdaw_protocol::guard::{self, Fault, Kind};
 use jackdaw_protocol::log_facts::LogFacts;
 use jackdaw_protocol::messages::BrokerHeartbeatRequest;
+use jackdaw_protocol::problem_report::ProblemReport;
 use jackdaw_protocol::store_report::{StoreReport, TopicReport};
+use jackdaw_protocol::symptom_report::SymptomReport;
 use jackdaw_protocol::task_report::TaskReport;
 use jackdaw_protocol::wire::Writer;
 use serde::Serialize;
@@ -82,7 +84,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, DEGRADED, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS,
             CATCHING_UP => vec![P, Q];
         WANTS_ELECTIONS, WANTS_BALANCER, START_OVER, WANTS_STORE_REPORT, WANTS_LOG_FACTS, WANTS_SCHEMA_AUDIT, COPIED => ();
-        UNDELETION_OFF, HEALING_OFF, IS_DEGRADED, WANTS_DELETED_TOPIC_BYTES, WANTS_FULL_BUDGETS => ();
+        UNDELETION_OFF, HEALING_OFF, IS_DEGRADED, WANTS_DELETED_TOPIC_BYTES, WANTS_FULL_BUDGETS, WANTS_PROBLEMS => ();
         METADATA_END, REPLICATED_OFFSET, REMOVAL_OFFSET, LOCAL_START, OLD_METADATA_VERSION, METADATA_VERSION, LOG_REPORTS_TERM,
             COPY_IDS_BASE, COPY_IDS_VERSION, REPLICA_COUNT, DELETION_HOLD, UNENFORCED_ACLS, ROLLED_BACK, POSSIBLE_LOSSES,
             CORRUPT_PARTITIONS, DELETED_TOPIC_BYTES, DISCARDED_ACKS, CLOCK => 4711;
@@ -115,7 +117,9 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         LOAD_REPORT => reencoded::<loads::Report, _>("LOAD_REPORT");
         SCHEMA_AUDIT => reencoded::<Box<RawValue>, _>("SCHEMA_AUDIT");
         FAILED_TASKS => reencoded::<Vec<TaskReport>, _>("FAILED_TASKS");
+        SYMPTOMS => reencoded::<Vec<SymptomReport>, _>("SYMPTOMS");
         FULL_BUDGETS => reencoded::<Vec<BudgetReport>, _>("FULL_BUDGETS");
+        PROBLEMS => reencoded::<ProblemReport, _>("PROBLEMS");
         DELAYS => reencoded::<DelayReport, _>("DELAYS");
         CLUSTER_DELAYS => reencoded::<DelayReport, _>("CLUSTER_DELAYS");
         DEGRADED_DIRS => reencoded::<Vec<DegradedDirectory>, _>("DEGRADED_DIRS");

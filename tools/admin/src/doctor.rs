@@ -2,6 +2,7 @@
 
 mod backups;
 mod balancer;
+mod compaction;
 mod consumers;
 mod differences;
 mod discarded;
@@ -12,13 +13,18 @@ mod machines;
 mod memory;
 mod mirrors;
 mod misuse;
+mod rejected_tls;
 mod replication;
 mod safeguards;
 mod savings;
 mod schemas;
 mod self_reports;
+mod shared_addresses;
 mod storage;
+mod symptoms;
+mod throttles;
 mod tiering;
+mod transactions;
 
 use jackdaw_client::{Client, ClientError};
 
@@ -27,6 +33,8 @@ use finding::Severity;
 pub use finding::{Diagnosis, Finding, Outcome};
 
 type Run = fn(&Facts) -> Vec<Finding>;
+
+const PROBLEMS: &[Source] = &[Source::Stats, Source::SelfReports, Source::Problems];
 
 /// The name of each check, and the facts without which it is unknown.
 const CHECKS: &[(&str, Run, &[Source])] = &[
@@ -37,9 +45,14 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("disks", storage::disks, &[Source::Disks]),
     ("retention against free space", storage::retention, &[Source::Disks, Source::Configs, Source::Growth]),
     ("lag against retention", consumers::lag, &[Source::Groups, Source::Configs]),
-    (finding::DEFAULTS_CHECK, differences::retention_defaults, &[Source::Defaults]),
+    (finding::DEFAULTS_CHECK, differences::retention_defaults, &[Source::BrokerConfigs]),
+    (finding::ADDRESSES_CHECK, shared_addresses::findings, &[Source::BrokerConfigs]),
+    (finding::THROTTLES_CHECK, throttles::findings, &[Source::Controller, Source::Configs, Source::BrokerConfigs]),
     ("descriptors and connections", machines::limits, &[Source::Stats]),
     ("certificates", machines::certificates, &[Source::Stats]),
+    ("certificate renewals", rejected_tls::findings, PROBLEMS),
+    ("open transactions", transactions::findings, PROBLEMS),
+    ("compaction", compaction::findings, PROBLEMS),
     ("versions", machines::versions, &[Source::Stats]),
     ("clocks", differences::clocks, &[Source::Stats, Source::SelfReports, Source::Clocks]),
     ("client misuse", misuse::findings, &[Source::Clients]),
@@ -54,6 +67,8 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("stored schemas", |facts| schemas::findings(&facts.schemas), &[Source::Stats, Source::Schemas]),
     ("background tasks", self_reports::failed_tasks, &[Source::Stats, Source::SelfReports]),
     ("slow disks and nodes", self_reports::degraded_dirs, &[Source::Stats, Source::SelfReports]),
+    ("advertised addresses", symptoms::addresses, &[Source::Stats, Source::SelfReports, Source::Addresses]),
+    ("recurring errors", symptoms::recurring_errors, &[Source::Stats, Source::SelfReports, Source::Symptoms]),
 ];
 
 fn object_store(facts: &Facts) -> Vec<Finding> {

@@ -100,7 +100,7 @@ fn normalized(values: &Values, name: &str) -> Option<String> {
 pub(super) fn retention_defaults(facts: &Facts) -> Vec<Finding> {
     let finding = |name: &str| {
         let mut brokers: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (id, values) in &facts.defaults {
+        for (id, values) in &facts.broker_configs {
             if let Some(value) = normalized(values, name) {
                 brokers.entry(value).or_default().push(id.to_string());
             }

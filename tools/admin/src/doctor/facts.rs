@@ -9,7 +9,7 @@ use jackdaw_protocol::mirror_state::MirrorState;
 use jackdaw_schemas::registry::audit::Audit;
 
 use super::self_reports::{self, SelfReport};
-use super::{differences, schemas};
+use super::{differences, schemas, shared_addresses, symptoms, throttles};
 use crate::clients::{self, Misused};
 use crate::groups::lag::GroupLag;
 use crate::mirrors::{self, Mirror};
@@ -43,6 +43,8 @@ const CONFIGS: &[&str] = &[
     COPY_DISABLED,
     jackdaw_balancer::PINNED,
     jackdaw_balancer::LEADER_RACKS,
+    throttles::LISTS[0],
+    throttles::LISTS[1],
 ];
 
 /// The broker settings that limit memory, each with the multiple of its value that it allows.
@@ -76,7 +78,7 @@ pub(super) enum Source {
     Stats,
     Configs,
     Budgets,
-    Defaults,
+    BrokerConfigs,
     Growth,
     Groups,
     Clients,
@@ -86,6 +88,9 @@ pub(super) enum Source {
     Schemas,
     SelfReports,
     Clocks,
+    Problems,
+    Addresses,
+    Symptoms,
 }
 
 /// Everything that the checks know.
@@ -97,8 +102,8 @@ pub(super) struct Facts {
     pub(super) configs: BTreeMap<String, Values>,
     /// The values of [`BUDGETS`] on each Jackdaw broker.
     pub(super) budgets: BTreeMap<i32, Values>,
-    /// The retention defaults of each active broker, if there are several.
-    pub(super) defaults: BTreeMap<i32, Values>,
+    /// The retention defaults, advertised listeners and replication throttles of each active broker, if there are several.
+    pub(super) broker_configs: BTreeMap<i32, Values>,
     /// The sustained write rate of partitions, in bytes per second.
     pub(super) growth: BTreeMap<Key, f64>,
     pub(super) groups: Vec<GroupLag>,
@@ -111,6 +116,8 @@ pub(super) struct Facts {
     pub(super) schemas: Audit,
     /// By broker.
     pub(super) self_reports: BTreeMap<i32, SelfReport>,
+    /// The cluster that responds at the address of each active broker.
+    pub(super) cluster_ids: BTreeMap<i32, String>,
     pub(super) unknown: Vec<(Source, Unknown)>,
 }
 
@@ -221,8 +228,9 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     let is_active = |node: &&Node| node.broker == Some("active");
     let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
     if active.len() > 1 {
-        facts.defaults = settings::of_brokers(&survey, &active, &differences::keys()).await;
-        facts.add_unknown(Source::Defaults, survey.take_unknown());
+        let keys = [&differences::keys()[..], &throttles::RATES, &[shared_addresses::ADVERTISED]].concat();
+        facts.broker_configs = settings::of_brokers(&survey, &active, &keys).await;
+        facts.add_unknown(Source::BrokerConfigs, survey.take_unknown());
     }
 
     facts.tiering = tiering::gather(&survey, &active, &[]).await;
@@ -265,6 +273,11 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     facts.self_reports = self_reports::gather(&survey, &with_stats).await;
     facts.add_unknown(Source::SelfReports, survey.take_unknown());
     facts.add_unknown(Source::Clocks, differences::unknown_clocks(&facts));
+    facts.add_unknown(Source::Problems, self_reports::unknown_problems(&facts));
+    facts.add_unknown(Source::Symptoms, symptoms::unknown_errors(&facts));
+
+    facts.cluster_ids = symptoms::cluster_ids(&survey, &active).await;
+    facts.add_unknown(Source::Addresses, survey.take_unknown());
 
     facts.schemas = schemas::gather(&survey, &with_stats).await;
     facts.add_unknown(Source::Schemas, survey.take_unknown());

@@ -10,6 +10,8 @@ use crate::survey::{Cause, Unknown};
 
 pub(super) const MEMORY_CHECK: &str = "memory budgets";
 pub(super) const DEFAULTS_CHECK: &str = "retention defaults";
+pub(super) const ADDRESSES_CHECK: &str = "duplicate addresses";
+pub(super) const THROTTLES_CHECK: &str = "replication throttles";
 
 /// The result of all checks.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -85,10 +87,10 @@ pub struct Check {
 }
 
 impl Check {
-    /// Whether it lacked a response or a required permission. Only two checks need DESCRIBE_CONFIGS on the cluster,
+    /// Whether it lacked a response or a required permission. Only a few checks need DESCRIBE_CONFIGS on the cluster,
     /// which is optional, because monitoring principals of version 0.1.0 do not have it.
     pub fn is_incomplete(&self) -> bool {
-        let is_optional = matches!(self.name, MEMORY_CHECK | DEFAULTS_CHECK);
+        let is_optional = matches!(self.name, MEMORY_CHECK | DEFAULTS_CHECK | ADDRESSES_CHECK | THROTTLES_CHECK);
         let counts = |cause| cause == Cause::Unavailable || cause == Cause::Denied && !is_optional;
         self.unknown.iter().any(|unknown| counts(unknown.cause))
     }

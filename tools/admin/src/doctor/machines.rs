@@ -63,12 +63,15 @@ pub(super) fn certificates(facts: &Facts) -> Vec<Finding> {
                 left @ ..CERTIFICATE_NOTICE_MS => (Severity::Warning, format!("expires in {}", human::duration(left))),
                 _ => continue,
             };
-            let summary = format!("the certificate of listener {} on broker {id} {state}", certificate.listener);
+            let summary = format!("the certificate chain of listener {} on broker {id} {state}", certificate.listener);
             let expiry = human::time_text(certificate.expires_ms);
             let finding = Finding::new(severity, "certificate-expiry", summary)
                 .with_evidence(format!("{} is valid until {expiry}", certificate.subject))
                 .with_consequence("After that time, clients and nodes cannot open TLS connections to this listener.")
-                .with_fix("Rename a renewed keystore over the file that this command shows. No restart is needed.")
+                .with_fix(
+                    "Rename a renewed keystore over the file that this command shows. If a root CA expires, first add its \
+                     successor to all truststores. No restart is needed.",
+                )
                 .with_command(format!("jackdaw config get '*ssl.keystore.location' --broker {id}"));
             findings.push(finding);
         }

@@ -1,19 +1,21 @@
 //! Checks of nodes, replicas and leaders.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_client::{Topic, escape};
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
 use crate::health::{self, Problem, ProblemKind, examples};
-use crate::status::MIN_ISR;
+use crate::status::{MIN_ISR, Node};
 
 const WAIT: &str = "jackdaw cluster health --wait";
 /// The replication factor that tolerates a failure during maintenance.
 const SAFE_FACTOR: usize = 3;
 /// Leaders are not imbalanced by fewer partitions than this.
 const MIN_IMBALANCE: usize = 10;
+/// By default, the periodic election returns a broker's partitions within this time after its startup and catch-up.
+const LEADERS_RETURN_MS: u64 = 10 * 60_000;
 
 pub(super) fn nodes(facts: &Facts) -> Vec<Finding> {
     let finding = |problem: Problem| {
@@ -62,7 +64,8 @@ pub(super) fn in_sync_replicas(facts: &Facts) -> Vec<Finding> {
                     .with_consequence("Clients can neither produce to them nor consume from them.")
                     .with_fix(
                         "Start the brokers that have their replicas. If those are lost for good, `jackdaw topic elect \
-                     --unclean` elects the best other replica, and loses the records that it lacks.",
+                     --unclean` elects the best other replica, and loses the records that it lacks. If no replica is left, it shows how \
+                     to continue with an empty one.",
                     )
             }
             ProblemKind::WaitingElections => Finding::new(
@@ -148,23 +151,28 @@ pub(super) fn settings(facts: &Facts) -> Vec<Finding> {
 pub(super) fn leader_balance(facts: &Facts) -> Vec<Finding> {
     let serving = facts.status.nodes.iter().filter(|node| node.is_serving());
     let mut preferred: BTreeMap<i32, usize> = serving.map(|node| (node.id, 0)).collect();
-    let (mut displaced, mut findings) = (0, Vec::new());
+    let is_new = |node: &&Node| node.stats.as_ref().is_some_and(|stats| stats.uptime_ms < LEADERS_RETURN_MS);
+    let restarted = BTreeSet::from_iter(facts.status.nodes.iter().filter(is_new).map(|node| node.id));
+    let (mut displaced, mut overdue, mut findings) = (0, 0, Vec::new());
     for partition in facts.topics.values().flat_map(|topic| topic.partitions.values()) {
         let Some(first) = partition.replicas.first() else { continue };
         let Some(count) = preferred.get_mut(first) else { continue };
         *count += 1;
-        displaced += usize::from(partition.leader != *first && partition.in_sync.contains(first));
+        let is_displaced = partition.leader != *first && partition.in_sync.contains(first);
+        displaced += usize::from(is_displaced);
+        overdue += usize::from(is_displaced && !restarted.contains(first));
     }
     let total: usize = preferred.values().sum();
-    if displaced >= MIN_IMBALANCE.max(total / 10) {
-        let finding =
-            Finding::new(Severity::Warning, "leader-imbalance", "partitions are not on their preferred leaders")
-                .with_evidence(format!(
-                    "{displaced} of {total} partitions have another leader, although the preferred one is in sync"
-                ))
-                .with_consequence("Some brokers serve more than their share of the traffic.")
-                .with_fix("Run a preferred leader election.")
-                .with_command("jackdaw topic elect");
+    let limit = MIN_IMBALANCE.max(total / 10);
+    if displaced >= limit {
+        let severity = if overdue >= limit { Severity::Warning } else { Severity::Advice };
+        let finding = Finding::new(severity, "leader-imbalance", "partitions are not on their preferred leaders")
+            .with_evidence(format!(
+                "{displaced} of {total} partitions have another leader, although the preferred one is in sync"
+            ))
+            .with_consequence("Some brokers serve more than their share of the traffic.")
+            .with_fix("Run a preferred leader election.")
+            .with_command("jackdaw topic elect");
         findings.push(finding);
     }
     let mean = total / preferred.len().max(1);

@@ -8,12 +8,14 @@ use jackdaw_protocol::budget_report::BudgetReport;
 use jackdaw_protocol::delay_report::DegradedDirectory;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::{DescribeNodeRequest, DescribeNodeResponse};
+use jackdaw_protocol::problem_report::{Partitions, ProblemReport};
+use jackdaw_protocol::symptom_report::SymptomReport;
 use jackdaw_protocol::task_report::TaskReport;
 
 use super::differences::ClockOffset;
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
-use crate::survey::Survey;
+use crate::survey::{Cause, Survey, Unknown};
 
 /// For how long the failure of a task that has restarted is reported.
 const RECENT_MS: u64 = 24 * 3_600_000;
@@ -32,6 +34,10 @@ pub(super) struct SelfReport {
     pub(super) is_undeletion_off: bool,
     pub(super) is_healing_off: bool,
     pub(super) clock: Option<ClockOffset>,
+    pub(super) problems: Option<ProblemReport>,
+    /// The node that has responded.
+    pub(super) node_id: Option<i32>,
+    pub(super) symptoms: Option<Vec<SymptomReport>>,
 }
 
 impl SelfReport {
@@ -45,6 +51,9 @@ impl SelfReport {
             is_undeletion_off: response.has_field(fields::UNDELETION_OFF),
             is_healing_off: response.has_field(fields::HEALING_OFF),
             clock: None,
+            problems: response.field(fields::PROBLEMS).and_then(|json| json.parse().ok()),
+            node_id: None,
+            symptoms: response.field(fields::SYMPTOMS).and_then(|json| json.parse().ok()),
         }
     }
 }
@@ -52,6 +61,7 @@ impl SelfReport {
 pub(super) async fn gather(survey: &Survey<'_>, brokers: &[i32]) -> BTreeMap<i32, SelfReport> {
     let mut reports = BTreeMap::new();
     let request = DescribeNodeRequest::default().with_max_topics(0).with_field(fields::WANTS_FULL_BUDGETS, ());
+    let request = request.with_field(fields::WANTS_PROBLEMS, ());
     let sent_ms = human::now_ms();
     let responses = survey.send_to_each(brokers, &request).await;
     let received_ms = human::now_ms();
@@ -59,7 +69,7 @@ pub(super) async fn gather(survey: &Survey<'_>, brokers: &[i32]) -> BTreeMap<i32
         let checked = response.and_then(|response| {
             ClientError::check("background tasks", response.error_code, response.error_message.as_deref())?;
             let clock = response.field(fields::CLOCK).map(|time_ms| ClockOffset::of(time_ms, sent_ms, received_ms));
-            Ok(SelfReport { clock, ..SelfReport::of(&response) })
+            Ok(SelfReport { clock, node_id: Some(response.node_id), ..SelfReport::of(&response) })
         });
         match checked {
             Ok(report) => drop(reports.insert(broker, report)),
@@ -67,6 +77,30 @@ pub(super) async fn gather(survey: &Survey<'_>, brokers: &[i32]) -> BTreeMap<i32
         }
     }
     reports
+}
+
+/// The problems of each broker that reports them.
+pub(super) fn problems(facts: &Facts) -> impl Iterator<Item = (i32, &ProblemReport)> {
+    facts.self_reports.iter().filter_map(|(id, report)| Some((*id, report.problems.as_ref()?)))
+}
+
+/// The brokers of earlier releases, which do not report their problems.
+pub(super) fn unknown_problems(facts: &Facts) -> Vec<Unknown> {
+    let silent = facts.self_reports.iter().filter(|(_, report)| report.problems.is_none());
+    let unknown =
+        |id| Unknown::because(format!("the state of broker {id}"), Cause::Unsupported, "the broker does not report it");
+    silent.map(|(id, _)| unknown(id)).collect()
+}
+
+/// Such as `orders-0, orders-3 and 7 more`; none if there is no partition.
+pub(super) fn name_partitions(partitions: &Partitions) -> Option<String> {
+    let names = Vec::from_iter(partitions.examples.iter().map(|(topic, index)| format!("{topic}-{index}"))).join(", ");
+    match (partitions.examples.len(), partitions.count.saturating_sub(partitions.examples.len())) {
+        (0, 0) => None,
+        (0, hidden) => Some(format!("{hidden} partitions that you may not describe")),
+        (_, 0) => Some(names),
+        (_, more) => Some(format!("{names} and {more} more")),
+    }
 }
 
 pub(super) fn failed_tasks(facts: &Facts) -> Vec<Finding> {

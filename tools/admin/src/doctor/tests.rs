@@ -5,7 +5,9 @@ use jackdaw_protocol::delay_report::DegradedDirectory;
 use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::DescribeNodeResponse;
 use jackdaw_protocol::misuse::Misuse;
+use jackdaw_protocol::problem_report::{Partitions, ProblemReport, RejectedTls};
 use jackdaw_protocol::store_report::{LOSES_EVERYTHING, PartitionLoss, StoreReport, TopicReport};
+use jackdaw_protocol::symptom_report::SymptomReport;
 use jackdaw_protocol::task_report::TaskReport;
 
 use super::differences::ClockOffset;
@@ -34,9 +36,17 @@ fn healthy() -> Facts {
     let (total_bytes, usable_bytes, log_bytes) = (Some(100 * GIB), Some(60 * GIB), Some(30 * GIB));
     let disk = Disk { total_bytes, usable_bytes, log_bytes, logs, ..Disk::default() };
     let stats = NodeStats { open_descriptors: Some(100), max_descriptors: Some(1024), ..NodeStats::default() };
+    let stats = NodeStats { uptime_ms: DAY.cast_unsigned(), ..stats };
     let node = |id| {
         let (disks, stats) = (Some(vec![disk.clone()]), Some(stats.clone()));
-        Node { id, address: Some("[::1]:9092".to_owned()), broker: Some("active"), disks, stats, ..Node::default() }
+        Node {
+            id,
+            address: Some(format!("[::1]:{}", 9092 + id)),
+            broker: Some("active"),
+            disks,
+            stats,
+            ..Node::default()
+        }
     };
     let partition = |index: i32| {
         let replicas: Vec<i32> = (index..index + 3).map(|id| id % 3).collect();
@@ -122,8 +132,19 @@ fn clocks(facts: &mut Facts, times_ms: &[i64], delay_ms: i64) {
 /// Gives each of the first brokers one default.
 fn defaults(facts: &mut Facts, settings: &[(&str, &str)]) {
     for (id, (key, value)) in (0..).zip(settings) {
-        facts.defaults.entry(id).or_default().0.insert((*key).to_owned(), (*value).to_owned());
+        facts.broker_configs.entry(id).or_default().0.insert((*key).to_owned(), (*value).to_owned());
     }
+}
+
+fn problems(facts: &mut Facts) -> &mut ProblemReport {
+    facts.self_reports.entry(0).or_default().problems.get_or_insert_default()
+}
+
+/// Leaves the settings of `kafka-reassign-partitions.sh --throttle`, with this rate.
+fn throttle(facts: &mut Facts, rate: i64) {
+    facts.status.moving = Some(0);
+    set(facts, "leader.replication.throttled.replicas", "0:1");
+    defaults(facts, &[("leader.replication.throttled.rate", &rate.to_string())]);
 }
 
 fn kinds(facts: &Facts) -> Vec<String> {
@@ -154,6 +175,29 @@ fn each_fault_has_one_finding_whose_command_parses() {
         }),
         ("retention-defaults-differ", |facts| {
             defaults(facts, &[("log.cleanup.policy", "delete"), ("log.cleanup.policy", "compact")]);
+        }),
+        ("wrong-address", |facts| facts.self_reports.entry(0).or_default().node_id = Some(1)),
+        ("wrong-address", |facts| facts.cluster_ids = [(0, "another".to_owned())].into()),
+        ("logged-errors", |facts| {
+            facts.self_reports.entry(0).or_default().symptoms = Some(vec![SymptomReport::default()])
+        }),
+        ("failed-requests", |facts| {
+            let symptom = SymptomReport { error_code: 56, ..SymptomReport::default() };
+            facts.self_reports.entry(0).or_default().symptoms = Some(vec![symptom]);
+        }),
+        ("duplicate-address", |facts| facts.status.nodes[1].address = facts.status.nodes[0].address.clone()),
+        ("duplicate-address", |facts| {
+            defaults(
+                facts,
+                &[("advertised.listeners", "A://a:1, B://lb:2"), ("advertised.listeners", "A://b:1,B://LB:2")],
+            );
+        }),
+        ("forgotten-throttle", |facts| throttle(facts, 1000)),
+        ("late-transaction", |facts| problems(facts).late_transactions.count = 1),
+        ("uncleanable-partitions", |facts| problems(facts).uncleanable.count = 1),
+        ("certificate-rejected", |facts| {
+            problems(facts).rejected_tls =
+                vec![RejectedTls { listener: "SSL".to_owned(), reason: "expired".to_owned() }];
         }),
         ("mixed-versions", |facts| stats(facts).version = "9".to_owned()),
         ("certificate-expiry", |facts| {
@@ -254,6 +298,34 @@ fn each_fault_has_one_finding_whose_command_parses() {
                 .unwrap_or_else(|error| panic!("{command}: {error}"));
         }
     }
+}
+
+#[test]
+fn local_listeners_and_the_address_of_a_replaced_broker_are_no_duplicates() {
+    let mut facts = healthy();
+    defaults(&mut facts, &[("advertised.listeners", "A://localhost:1,B://127.0.0.1:2,C://[::1]:3,D://:4,E://a:0"); 2]);
+    assert!(kinds(&facts).is_empty());
+    (facts.status.nodes[1].address, facts.status.nodes[1].broker) =
+        (facts.status.nodes[0].address.clone(), Some("fenced"));
+    assert_eq!(kinds(&facts), ["dead-node"]);
+}
+
+#[test]
+fn a_throttle_is_no_finding_during_a_reassignment_or_without_a_rate() {
+    let mut facts = healthy();
+    throttle(&mut facts, i64::MAX);
+    assert!(kinds(&facts).is_empty());
+    throttle(&mut facts, 1000);
+    facts.status.moving = Some(1);
+    assert!(kinds(&facts).is_empty());
+}
+
+#[test]
+fn a_transaction_within_its_timeout_is_only_advice() {
+    let mut facts = healthy();
+    problems(&mut facts).idle_transactions = Partitions { count: 3, examples: vec![("orders".to_owned(), 7)] };
+    let Diagnosis { findings, advice, .. } = examine(&facts);
+    assert!(findings.is_empty() && advice[0].evidence.ends_with("in orders-7 and 2 more"), "{findings:?} {advice:?}");
 }
 
 #[test]
@@ -402,6 +474,9 @@ fn a_check_without_its_facts_is_unknown() {
         [
             "descriptors and connections",
             "certificates",
+            "certificate renewals",
+            "open transactions",
+            "compaction",
             "versions",
             "clocks",
             "discarded records",
@@ -444,6 +519,16 @@ fn replicas_that_could_be_in_more_racks_and_misspelled_racks_are_found() {
 fn paused_balancer_with_a_lost_broker_is_found() {
     let balancer = Some(jackdaw_balancer::status::Status { paused: true, blocked_replicas: 3, ..Default::default() });
     assert_eq!(kinds(&Facts { balancer, ..healthy() }), ["balancer-paused", "balancer-blocked"]);
+}
+
+#[test]
+fn displaced_leaders_are_only_advice_soon_after_a_restart() {
+    let mut facts = healthy();
+    partitions(&mut facts).filter(|it| it.leader == 0).for_each(|it| it.leader = 1);
+    assert_eq!(kinds(&facts), ["leader-imbalance"]);
+    stats(&mut facts).uptime_ms = 60_000;
+    assert!(kinds(&facts).is_empty());
+    assert_eq!(examine(&facts).advice[0].kind, "leader-imbalance");
 }
 
 #[test]

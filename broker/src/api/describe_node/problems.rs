@@ -1,0 +1,44 @@
+//! The problems that this broker reports to `doctor`, because only an operator can fix them.
+
+use std::sync::Arc;
+
+use jackdaw_protocol::problem_report::{Partitions, ProblemReport, RejectedTls};
+use jackdaw_security::acl::{Operation, ResourceType};
+
+use crate::api::Context;
+use crate::transactions::blocking::Blocking;
+
+/// The most partitions that are named for one problem.
+const MAX_EXAMPLES: usize = 20;
+
+/// Visits every partition of this broker, so it must not run on a request worker.
+pub(super) fn report(ctx: &Context<'_>) -> ProblemReport {
+    let (broker, registry) = (ctx.broker, ctx.broker.topics.registry());
+    let (mut late, mut idle) = (Vec::new(), Vec::new());
+    for partition in registry.topics().flat_map(|topic| topic.partitions()) {
+        let list = match Blocking::of(broker, partition) {
+            Some(Blocking::Late) => &mut late,
+            Some(Blocking::Idle) => &mut idle,
+            None => continue,
+        };
+        list.push((partition.topic().clone(), partition.index()));
+    }
+    let uncleanable = broker.cleaner.uncleanable().into_iter().map(|it| (it.topic, it.partition)).collect();
+    let rejected_tls = broker.tls.rejections().filter_map(|(listener, rejection)| {
+        Some(RejectedTls { listener: listener.to_owned(), reason: rejection?.to_string() })
+    });
+    ProblemReport {
+        late_transactions: summarize(ctx, late),
+        idle_transactions: summarize(ctx, idle),
+        uncleanable: summarize(ctx, uncleanable),
+        rejected_tls: rejected_tls.collect(),
+    }
+}
+
+fn summarize(ctx: &Context<'_>, mut partitions: Vec<(Arc<str>, i32)>) -> Partitions {
+    partitions.sort_unstable();
+    let visible =
+        partitions.iter().filter(|(topic, _)| ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, topic));
+    let examples = visible.take(MAX_EXAMPLES).map(|(topic, index)| (topic.to_string(), *index)).collect();
+    Partitions { count: partitions.len(), examples }
+}
