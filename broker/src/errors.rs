@@ -33,7 +33,7 @@ mod releases;
 mod unexpected;
 
 pub(crate) use releases::Release;
-pub(crate) use unexpected::{PLACEHOLDER, job_failed, unexpected};
+pub(crate) use unexpected::{PLACEHOLDER, job_failed, unexpected, without_code};
 
 /// A wire error, and where the API has room for it what the client should know.
 #[derive(Debug, Clone)]
@@ -96,7 +96,7 @@ pub(crate) fn batch(error: &BatchError) -> Failure {
             ResponseError::InvalidRecord
         }
         // Kafka's codec lookup throws an exception that it has no code for.
-        BatchError::UnknownCodec(_) => unexpected(error),
+        BatchError::UnknownCodec(_) => without_code(error),
     };
     Failure::with(code, error.to_string())
 }
@@ -106,7 +106,7 @@ pub(crate) fn intake(error: &IntakeError) -> Failure {
     let code = match error {
         IntakeError::Malformed(_) => ResponseError::InvalidRecord,
         IntakeError::Unpacked { .. } | IntakeError::Repacked { .. } => ResponseError::MessageTooLarge,
-        IntakeError::Codec(_) => unexpected(error),
+        IntakeError::Codec(_) => without_code(error),
         IntakeError::Records { timestamps: true, .. } => ResponseError::InvalidTimestamp,
         IntakeError::Records { timestamps: false, .. } => ResponseError::InvalidRecord,
     };
@@ -134,7 +134,7 @@ pub(crate) fn message_set(error: &SetError) -> Failure {
             LegacyError::TooLarge { .. } | LegacyError::Compression(CompressionError::TooLarge { .. }) => {
                 ResponseError::MessageTooLarge
             }
-            LegacyError::Compression(CompressionError::Failed { .. }) => unexpected(error),
+            LegacyError::Compression(CompressionError::Failed { .. }) => without_code(error),
             LegacyError::Truncated(_)
             | LegacyError::BadSize(_)
             | LegacyError::BadMagic(_)
@@ -477,7 +477,7 @@ pub(crate) fn group(error: &GroupError) -> Failure {
         GroupError::OffsetMetadataTooLarge => ResponseError::OffsetMetadataTooLarge,
         GroupError::GroupSubscribedToTopic => ResponseError::GroupSubscribedToTopic,
         // Kafka's answer to an assignment that does not fit into its log.
-        GroupError::RecordTooLarge { .. } => unexpected(error),
+        GroupError::RecordTooLarge { .. } => without_code(error),
         GroupError::InvalidRequest(_) => ResponseError::InvalidRequest,
         GroupError::FencedMemberEpoch(_) => ResponseError::FencedMemberEpoch,
         GroupError::StaleMemberEpoch => ResponseError::StaleMemberEpoch,
@@ -520,7 +520,7 @@ pub(crate) fn transaction(error: &TxnError) -> Failure {
         TxnError::InvalidTxnState => ResponseError::InvalidTxnState,
         TxnError::ConcurrentTransactions => ResponseError::ConcurrentTransactions,
         TxnError::TransactionAbortable => ResponseError::TransactionAbortable,
-        TxnError::RecordTooLarge { .. } => unexpected(error),
+        TxnError::RecordTooLarge { .. } => without_code(error),
     };
     Failure::with(code, error.to_string())
 }

@@ -54,3 +54,4 @@ pub mod topics;
 mod transactions;
 
 pub use broker::Broker;
+pub use metrics::symptoms::count_logged_error;

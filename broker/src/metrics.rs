@@ -7,6 +7,7 @@
 pub(crate) mod racks;
 pub(crate) mod requests;
 pub(crate) mod scrape;
+pub(crate) mod symptoms;
 pub(crate) mod syncs;
 pub(crate) mod traffic;
 pub(crate) mod workers;

@@ -8,15 +8,28 @@ use std::sync::LazyLock;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_protocol::messages::ResponseError;
+use jackdaw_security::text::escape;
 use parking_lot::Mutex;
+
+use crate::metrics::symptoms;
 
 /// Fills an entry of a response until its result replaces it. It is never sent.
 pub(crate) const PLACEHOLDER: ResponseError = ResponseError::UnknownServerError;
 
-/// Returns UNKNOWN_SERVER_ERROR, and logs `cause`: once a minute for each caller, because clients retry.
+/// Returns UNKNOWN_SERVER_ERROR for a fault of the broker, which `doctor` reports if it recurs.
 #[cold]
 #[track_caller]
 pub(crate) fn unexpected(cause: &dyn Display) -> ResponseError {
+    let error = without_code(cause);
+    symptoms::count_with_message(error.code(), &escape(&cause.to_string()));
+    error
+}
+
+/// Returns UNKNOWN_SERVER_ERROR for a client's mistake that has no other code. Logs `cause` once a minute for each caller,
+/// because clients retry.
+#[cold]
+#[track_caller]
+pub(crate) fn without_code(cause: &dyn Display) -> ResponseError {
     static CLOCK: LazyLock<Clock> = LazyLock::new(Clock::new);
     static THROTTLES: Mutex<BTreeMap<&Location<'static>, LogThrottle>> = Mutex::new(BTreeMap::new());
     let now_ms = CLOCK.monotonic().as_millis() as u64;
@@ -32,9 +45,9 @@ pub(crate) fn job_failed() -> ResponseError {
     unexpected(&"its job has panicked, or the broker is shutting down")
 }
 
-/// [`unexpected`], in place of an error code that the client's version does not know.
+/// [`without_code`], in place of an error code that the client's version does not know.
 #[track_caller]
 pub(super) fn too_new(code: i16) -> ResponseError {
     let error = ResponseError::try_from_code(code).unwrap_or(PLACEHOLDER);
-    unexpected(&format_args!("the client is too old for the actual error, {error:?} ({code})"))
+    without_code(&format_args!("the client is too old for the actual error, {error:?} ({code})"))
 }

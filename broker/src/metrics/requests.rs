@@ -16,6 +16,7 @@ use jackdaw_protocol::messages::{ResponseError, error_codes};
 use parking_lot::Mutex;
 
 use super::scrape::{Labels, Scrape};
+use super::symptoms;
 
 /// Threads beyond this many share their counters.
 const MAX_SHARDS: usize = 32;
@@ -116,7 +117,7 @@ impl RequestMetrics {
         shard.response_bytes.fetch_add(bytes as u64, Relaxed);
         shard.latency.record(request.since_read.elapsed());
         if !errors.0.is_empty() {
-            self.apis[request.row].add_errors(errors);
+            self.apis[request.row].add_errors(errors, request.since_read);
         }
     }
 
@@ -155,10 +156,11 @@ impl RequestMetrics {
 
 impl Api {
     #[cold]
-    fn add_errors(&self, errors: &mut ErrorCounts) {
-        let mut totals = self.errors.lock();
+    fn add_errors(&self, errors: &mut ErrorCounts, since_read: Stopwatch) {
+        let (mut totals, waited) = (self.errors.lock(), since_read.elapsed());
         for (code, count) in errors.0.drain(..) {
             *totals.entry(code).or_default() += count;
+            symptoms::count_in_response((self.key, self.name), code, count, waited);
         }
     }
 

@@ -1,5 +1,5 @@
 //! Suppresses and counts warnings and errors that repeat a recent log line. Otherwise an error in a loop would hide
-//! all other lines and fill the disk.
+//! all other lines and fill the disk. Each error also counts for `doctor`, even if it is suppressed.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -49,6 +49,7 @@ pub(crate) struct LogWriter(Arc<Mutex<Repeats>>);
 /// What writes one line.
 pub(crate) struct Line {
     repeats: Option<Arc<Mutex<Repeats>>>,
+    is_error: bool,
     out: Stderr,
 }
 
@@ -56,18 +57,27 @@ impl<'a> MakeWriter<'a> for LogWriter {
     type Writer = Line;
 
     fn make_writer(&'a self) -> Line {
-        Line { repeats: None, out: io::stderr() }
+        Line { repeats: None, is_error: false, out: io::stderr() }
     }
 
     fn make_writer_for(&'a self, event: &Metadata<'_>) -> Line {
         let is_trouble = *event.level() <= Level::WARN;
-        Line { repeats: is_trouble.then(|| self.0.clone()), out: io::stderr() }
+        Line {
+            repeats: is_trouble.then(|| self.0.clone()),
+            is_error: *event.level() == Level::ERROR,
+            out: io::stderr(),
+        }
     }
 }
 
 impl Write for Line {
     /// Takes a whole line, as the formatter gives it.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if self.is_error {
+            // The time and the level come first.
+            let text = String::from_utf8_lossy(line);
+            jackdaw_broker::count_logged_error(text.trim_end().splitn(3, ' ').last().unwrap_or_default());
+        }
         let admitted = match &self.repeats {
             Some(repeats) => repeats.lock().unwrap_or_else(PoisonError::into_inner).admit(line, Instant::now()),
             None => Some(0),

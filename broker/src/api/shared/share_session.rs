@@ -159,7 +159,7 @@ pub(crate) fn failure(error: ShareError) -> Failure {
             let message = format!(
                 "The principal has used its share of this broker's {MAX_SHARE_PARTITIONS} share partitions: add brokers."
             );
-            Failure::with(errors::unexpected(&message), message)
+            Failure::with(errors::without_code(&message), message)
         }
     }
 }
