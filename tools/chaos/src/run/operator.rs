@@ -4,7 +4,7 @@
 //!
 //! 1. Pure: `step` is the vocabulary, `plan` draws a sequence from a seed, `ledger` judges, and `shrink` shortens.
 //! 2. The edge: `shell` runs commands, `cluster` runs nodes, and `clients` and `groups` produce and consume.
-//! 3. `trial` is the state of one sequence with its checks, and `actions` performs the steps.
+//! 3. `trial` is the state of one sequence with its checks, and `actions` performs the steps. `diagnosis` checks `doctor`.
 //! 4. `rehearsal` uses the edge to restore the bucket of a run with faults.
 //!
 //! Every sequence is valid, so that any step can be removed: a step that does not apply does nothing, and a command may
@@ -13,6 +13,7 @@
 mod actions;
 pub(super) mod clients;
 mod cluster;
+mod diagnosis;
 mod groups;
 pub(super) mod ledger;
 mod plan;

@@ -12,6 +12,7 @@ mod undelete;
 use std::path::Path;
 
 use super::clients::SECRET;
+use super::diagnosis;
 use super::ledger::{Kind, SITE_NAMES, Violation};
 use super::plan;
 use super::shell::{self, Failure, Outcome, sleep_ms};
@@ -22,6 +23,16 @@ use super::trial::Trial;
 const LONG_WAIT_MS: u64 = 2500;
 /// Ends every sequence. The elections and the restart show records that only one replica or a cache still has.
 const FINAL_STEPS: &str = "heal elect-each reassign elect wait restart produce consume";
+/// `doctor` is checked before these steps, and not right after a fault, so that the steps in between still race with the failover.
+const ENDS_FAULTS: [Action; 7] = [
+    Action::Heal,
+    Action::Restart,
+    Action::PowerLoss,
+    Action::AddBroker,
+    Action::Recover,
+    Action::Restore,
+    Action::RecreateCluster,
+];
 
 /// Runs a sequence in a new directory, and returns a summary of what it checked.
 pub(super) fn run(program: &Path, directory: &Path, steps: &[Step]) -> Outcome<String> {
@@ -79,6 +90,9 @@ fn perform(trial: &mut Trial, step: &Step) -> Outcome {
     if step.action != A::PowerLoss && !(step.action == A::Consume && step.has(Modifier::Share)) {
         // Any other step may sync the records.
         trial.unsynced.clear();
+    }
+    if ENDS_FAULTS.contains(&step.action) {
+        (0..2).try_for_each(|site| diagnosis::check(trial, site))?;
     }
     let site = trial.site(step);
     match step.action {

@@ -93,6 +93,11 @@ impl Node {
         self.controller_port.address()
     }
 
+    /// Whether it is stopped or isolated, or has a wrong setting.
+    pub(super) fn is_faulty(&self) -> bool {
+        self.process.is_none() || self.is_isolated || self.wrong_setting.is_some()
+    }
+
     pub(super) fn kill(&mut self) {
         self.process = None;
     }

@@ -26,6 +26,8 @@ pub(super) enum Kind {
     Panic,
     /// The sweeper has left an unused object.
     Orphan,
+    /// Clients are affected, and `doctor` does not name the cause.
+    Undiagnosed,
 }
 
 #[derive(Debug)]
@@ -38,7 +40,7 @@ impl fmt::Display for Violation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind {
             Kind::Lost | Kind::Skipped | Kind::Exposed => formatter.write_str(&loss::mark(&self.message)),
-            Kind::Unavailable | Kind::Panic | Kind::Orphan => formatter.write_str(&self.message),
+            Kind::Unavailable | Kind::Panic | Kind::Orphan | Kind::Undiagnosed => formatter.write_str(&self.message),
         }
     }
 }

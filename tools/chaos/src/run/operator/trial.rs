@@ -13,6 +13,7 @@ use tokio::runtime::Handle;
 
 use super::clients::{self, ORDERS, ORDERS_PARTITIONS, STATE, TOPICS, Write};
 use super::cluster::{Cluster, Role, Settings};
+use super::diagnosis;
 use super::groups::SHARE;
 use super::ledger::{Kind, Ledger, Records, SITE_NAMES, Site, Violation};
 use super::shell::{BRIEFLY, Failure, Outcome, Output, PATIENCE, Shell, sleep_ms, until};
@@ -147,7 +148,7 @@ impl Trial {
     }
 
     /// Adds the cluster's addresses to a command. It always gets one, so that it never uses the default address.
-    fn addressed(&self, site: Site, line: &str) -> String {
+    pub(super) fn addressed(&self, site: Site, line: &str) -> String {
         let cluster = &self.clusters[site];
         let usable = Some(cluster.bootstrap().join(",")).filter(|list| !list.is_empty());
         format!("{line} -b {}", usable.unwrap_or_else(|| cluster.nodes[0].address()))
@@ -271,6 +272,7 @@ impl Trial {
     ) -> Outcome<Option<T>> {
         let (bootstrap, started) = (self.clusters[site].bootstrap(), Instant::now());
         let is_required = site == self.active && self.is_intact(site);
+        let mut verdict = None;
         loop {
             let error = match work(self, &bootstrap) {
                 Ok(result) => return Ok(Some(result)),
@@ -280,6 +282,11 @@ impl Trial {
             self.shell.note(&message);
             if is_required && started.elapsed() > PATIENCE {
                 return Err(unavailable(site, &message));
+            }
+            // The verdict counts only if the client has failed after it too.
+            if is_required && started.elapsed() > diagnosis::TOLERATED {
+                verdict.take().map_or(Ok(()), Err)?;
+                verdict = diagnosis::verdict(self, site, &message)?;
             }
             let is_final = bootstrap.is_empty() || !error.is_retriable() || error.is_unknown_topic();
             if !is_required && (is_final || started.elapsed() > Duration::from_secs(1)) {
