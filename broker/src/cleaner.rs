@@ -398,8 +398,7 @@ impl Cleaner {
         let Due { log, dir, dirty } = due;
         let (topic, partition) = (log.topic(), log.partition());
         let begun = self.clock.monotonic();
-        let handle = self.dir_handles.iter().find(|it| Arc::ptr_eq(it.dir(), dir)).map(Arc::as_ref);
-        let (mut hooks, now_ms) = (Throttle::new(self, handle), self.clock.now_ms());
+        let (mut hooks, now_ms) = (Throttle { cleaner: self }, self.clock.now_ms());
         let result = match (self.removal_limits(log), self.backup_limit(log)) {
             (None, None) => log.compact(dirty, None, memory, &mut hooks, now_ms),
             (replicas, backup) => {
@@ -496,17 +495,9 @@ fn forget_if_reset(log: &Log, dirty: &Dirty) {
     }
 }
 
-/// Keeps a round to `log.cleaner.io.max.bytes.per.second`, and lets it yield to the commits on its disk.
+/// Keeps a round to `log.cleaner.io.max.bytes.per.second`.
 struct Throttle<'a> {
     cleaner: &'a Cleaner,
-    handle: Option<&'a DirHandle>,
-    resumes_at: Duration,
-}
-
-impl<'a> Throttle<'a> {
-    fn new(cleaner: &'a Cleaner, handle: Option<&'a DirHandle>) -> Throttle<'a> {
-        Throttle { cleaner, handle, resumes_at: cleaner.clock.monotonic() }
-    }
 }
 
 impl CompactionHooks for Throttle<'_> {
@@ -514,8 +505,6 @@ impl CompactionHooks for Throttle<'_> {
         if self.cleaner.stopping.load(Ordering::Acquire) {
             return Pace::Stop;
         }
-        let pause = self.handle.map(|it| it.health.pause_for_commits("compaction", &mut self.resumes_at));
-        pause.into_iter().for_each(std::thread::sleep);
         let rate = self.cleaner.config.load().log_cleaner_io_max_bytes_per_second;
         if self.cleaner.pace(bytes, rate) { Pace::Go } else { Pace::Wait }
     }

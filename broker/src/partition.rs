@@ -7,6 +7,7 @@
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
 //! - `fetch_waiters`, `ack_waiters`, `acks`: waiting fetches and appends. `wakeups`: one wakeup for a whole request.
 //! - `directory`: the handle on a log directory, with its health and its disk space.
+//! - `bulk_io`: the turns of bulk IO at a device.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
@@ -26,6 +27,7 @@
 mod ack_waiters;
 mod acks;
 mod blocking;
+pub(crate) mod bulk_io;
 pub(crate) mod cold_reads;
 mod directory;
 mod disk_queue;

@@ -23,6 +23,7 @@ use uuid::Uuid;
 use crate::api::{ConnectionInfo, Context, Handler, Reply, Serving};
 use crate::broker::Broker;
 use crate::net::Outgoing;
+use crate::partition::bulk_io::Device;
 use crate::partition::{DirHandle, Partition, Records, View, Workers};
 use crate::spawn::Supervisor;
 use crate::start::StartOptions;
@@ -194,7 +195,14 @@ impl TestBroker {
 
 /// The handle of a directory that a test appends to on its own threads.
 pub(crate) fn dir_handle(dir: Arc<LogDir>, clock: Arc<Clock>) -> Arc<DirHandle> {
-    DirHandle::start(dir, clock.clone(), Workers::unlimited(), Supervisor::new(clock)).unwrap()
+    DirHandle::start(
+        dir,
+        Device::new(clock.clone(), 1 << 30),
+        clock.clone(),
+        Workers::unlimited(),
+        Supervisor::new(clock),
+    )
+    .unwrap()
 }
 
 /// The topics of a node without a failed directory, and without a broker around them.

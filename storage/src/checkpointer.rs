@@ -4,28 +4,34 @@
 //! | a log is due | why |
 //! |---|---|
 //! | 20 s after its first change | Linux would write its pages in one burst after 30 s. Frees its buffer and descriptor. |
-//! | with 4 MiB of new bytes; the oldest, if all have 64 MiB | A larger sync would delay commits, and recovery would read more. |
+//! | with 4 MiB of new bytes; the oldest, if all have 64 MiB | Recovery would read more, and writers would be held back (`backlog`). |
+//! | when it has rolled | The flush seals the segment, and frees its descriptor and its indexes. |
 //! | when the journal fills up, if it changed before a file was closed | That file can then be reused. |
 //! | when descriptors are short, if it holds one | Only a flush lets it be closed. |
 //!
-//! Logs are flushed in groups. While producers use the journal, a pause follows each file, so the disk's queue stays short.
+//! Logs are flushed in groups, as background work unless writers or the journal wait for them.
 
+mod backlog;
 mod queue;
 
 use std::collections::HashMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
+use crate::disk::Disk;
 use crate::journal::Key;
 use crate::log::Log;
 use crate::log::writeback::PendingSnapshots;
+use backlog::Backlog;
 use queue::Queue;
 pub(crate) use queue::{GROUP_LOGS, Group};
 
 #[derive(Default)]
 pub(crate) struct Checkpointer {
     pub(crate) queue: Mutex<Queue>,
+    backlog: Mutex<Backlog>,
     /// Held while the checkpointer runs.
     pub(crate) progress: Mutex<Progress>,
     pub(crate) waker: OnceLock<Box<dyn Fn() + Send + Sync>>,
@@ -38,8 +44,6 @@ pub(crate) struct Progress {
     pub(crate) snapshots: HashMap<Key, (Arc<Log>, PendingSnapshots)>,
     /// The end of the queue when a file of the journal was found closed.
     pub(crate) journal_mark: Option<u64>,
-    /// The number of the journal's frames before the last group.
-    pub(crate) frames: u64,
 }
 
 impl Progress {
@@ -57,13 +61,45 @@ impl Checkpointer {
         }
     }
 
-    pub(crate) fn add_bytes(&self, log: Key, bytes: u32) {
-        if self.queue.lock().add_bytes(log, bytes.into()) {
+    pub(crate) fn add_roll(&self, log: Key) {
+        self.queue.lock().add_roll(log);
+        self.wake();
+    }
+
+    pub(crate) fn add_bytes(&self, disk: &Disk, log: Key, bytes: u64) {
+        let begins_to_hold = self.change_backlog(disk, |backlog| backlog.add(&log.0, bytes)) == (false, true);
+        if self.queue.lock().add_bytes(log, bytes) || begins_to_hold {
             self.wake();
         }
+    }
+
+    pub(crate) fn remove_bytes(&self, disk: &Disk, topic: &str, bytes: u64) {
+        if let (true, _) = self.change_backlog(disk, |backlog| backlog.remove(topic, bytes)) {
+            disk.pacer.get().inspect(|pacer| pacer.resume_writers());
+        }
+    }
+
+    /// Returns whether any topic was held back before the change, and after it.
+    fn change_backlog(&self, disk: &Disk, change: impl FnOnce(&mut Backlog)) -> (bool, bool) {
+        let mut backlog = self.backlog.lock();
+        change(&mut backlog);
+        let holds_back = backlog.check(burst_bytes(disk), disk.period.load(Ordering::Relaxed));
+        (disk.holds_back.swap(holds_back, Ordering::Relaxed), holds_back)
+    }
+
+    pub(crate) fn is_held_back(&self, topic: &str) -> bool {
+        self.backlog.lock().is_held_back(topic)
+    }
+
+    pub(crate) fn backlog_limit(&self, disk: &Disk) -> u64 {
+        self.backlog.lock().limit(burst_bytes(disk), disk.period.load(Ordering::Relaxed))
     }
 
     pub(crate) fn wake(&self) {
         self.waker.get().into_iter().for_each(|wake| wake());
     }
+}
+
+fn burst_bytes(disk: &Disk) -> u64 {
+    disk.pacer.get().map_or(u64::MAX, |pacer| pacer.burst_bytes())
 }

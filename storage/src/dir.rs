@@ -39,7 +39,7 @@ use crate::checkpoint::{
 };
 use crate::config::{LogConfig, LogDirOptions};
 use crate::discard::Reason;
-use crate::disk::{DirLock, Disk, unless_full};
+use crate::disk::{DirLock, Disk, Pacer, unless_full};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{Journal, replay};
 use crate::log::{Log, Outlook, period_at};
@@ -236,6 +236,16 @@ impl LogDir {
         self.shared.disk.period.store(period_at(now), Ordering::Relaxed);
     }
 
+    /// Has all bulk IO wait for `pacer` from now on. Only the first call counts.
+    pub fn set_pacer(&self, pacer: Arc<dyn Pacer>) {
+        self.shared.disk.pacer.get_or_init(|| pacer);
+    }
+
+    /// The device number of the directory's file system, if the system reports it.
+    pub fn device(&self) -> Option<u64> {
+        self.shared.disk.device()
+    }
+
     /// Whether startup has quarantined a corrupt log.
     pub fn has_quarantined_logs(&self) -> bool {
         self.has_quarantined.load(Ordering::Relaxed)
@@ -381,7 +391,7 @@ impl LogDir {
     /// called about once a second. The next startup removes the files for which this fails. Returns the number of removed
     /// segments and partitions. Costs nothing if nothing was deleted.
     pub fn purge(&self, now_ms: i64) -> usize {
-        self.shared.disk.empty_trash(Some(now_ms))
+        self.shared.disk.empty_trash(Some(now_ms), self.has_deleted() && self.is_short_of_space().unwrap_or(true))
     }
 
     /// Whether deleted files wait for [`LogDir::purge`].
@@ -422,7 +432,7 @@ impl LogDir {
             return Ok(());
         }
         self.shared.disk.check_online()?;
-        self.shared.disk.empty_trash(None); // otherwise removing these files delays the next startup
+        self.shared.disk.empty_trash(None, true); // otherwise removing these files delays the next startup
         self.shared.disk.begin_close();
         let logs: Vec<_> =
             self.logs().into_iter().filter(|log| log.quarantine().is_none() && !log.is_moved()).collect();

@@ -18,6 +18,7 @@ mod kept_file;
 mod kernel;
 mod lock;
 mod map;
+mod pacing;
 mod priority;
 mod process;
 mod sendfile;
@@ -25,6 +26,7 @@ mod space;
 mod stamp;
 mod syncfs;
 mod trash;
+mod writeback;
 
 use std::fs;
 use std::io::{self, IoSlice};
@@ -36,7 +38,7 @@ use crate::error::{StorageError, is_want_of_descriptors};
 
 pub(crate) use background::Claim;
 use background::Claims;
-pub(crate) use budget::{Budget, Slot};
+pub(crate) use budget::{Budget, Lease, Slot};
 use file::write_all;
 pub(crate) use file::{DataFile, Overlay};
 use file_system::System;
@@ -48,6 +50,8 @@ pub use lock::is_locked;
 pub(crate) use map::Map;
 pub use map::faults::{MapFaults, check_records, copy_records, write_records};
 pub use map::{set_mmap_threshold, trim_heap};
+pub use pacing::{Pacer, Permit, Work};
+pub(crate) use pacing::{advice_steps, in_pieces};
 pub use priority::lower_thread_priority;
 pub use process::ProcessUsage;
 pub use sendfile::send_from_file;
@@ -57,6 +61,7 @@ pub(crate) use stamp::Stamp;
 use syncfs::SyncQueue;
 use trash::Trash;
 pub(crate) use trash::What;
+pub(crate) use writeback::Writeback;
 
 /// A file operation that changes or syncs something, as passed to [`FileSystem::before`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -172,6 +177,12 @@ pub(crate) struct Disk {
     can_allocate: AtomicBool,
     /// Without one, no append is buffered.
     pub(crate) buffer_budget: OnceLock<Arc<crate::segment::BufferBudget>>,
+    /// Without one, no IO is paced.
+    pub(crate) pacer: OnceLock<Arc<dyn Pacer>>,
+    /// Some topic is [held back](crate::Log::is_held_back).
+    pub(crate) holds_back: AtomicBool,
+    /// A change has failed for lack of file descriptors since the checkpointer last closed files.
+    pub(crate) lacks_descriptors: AtomicBool,
     space: Space,
     claims: Claims,
     pub(crate) maps: Budget<crate::segment::Mapped>,
@@ -204,6 +215,9 @@ impl Disk {
             syncs_together: system.sync_all_tells(&root_file),
             can_allocate: AtomicBool::new(kernel::guarantees_reservations(&root_file)),
             buffer_budget: OnceLock::new(),
+            pacer: OnceLock::new(),
+            holds_back: AtomicBool::new(false),
+            lacks_descriptors: AtomicBool::new(false),
             syncs: SyncQueue::default(),
             operations: Arc::default(),
             bulk_operations: InFlight::default(),
@@ -227,6 +241,16 @@ impl Disk {
 
     pub(crate) fn root(&self) -> &Path {
         &self.root
+    }
+
+    /// The device number of the directory's file system.
+    pub(crate) fn device(&self) -> Option<u64> {
+        rustix::fs::fstat(&self.root_file).ok().map(|stat| stat.st_dev)
+    }
+
+    /// `None` if no bulk IO needs a permit, as during shutdown.
+    pub(crate) fn pacer(&self) -> Option<&Arc<dyn Pacer>> {
+        self.pacer.get().filter(|_| !self.closing.load(Ordering::Relaxed))
     }
 
     /// The failure that took the directory offline, if one did.
@@ -279,6 +303,7 @@ impl Disk {
         let _running = in_flight.begin();
         self.system.before(operation, path).and_then(|()| action()).map_err(|source| {
             let is_fatal = operation.is_fatal(&source);
+            self.lacks_descriptors.fetch_or(is_want_of_descriptors(&source), Ordering::Relaxed);
             // After a rejected preallocation, the write may still fit.
             let is_full = !is_fatal && operation != Operation::Allocate && is_want_of_space(&source);
             let error = StorageError::io(operation.verb(), path, source);
@@ -462,7 +487,7 @@ impl Disk {
     /// [`DataFile::start_writeback`] by name. It is only an optimization, so errors are left to the sync.
     pub(crate) fn start_writeback(&self, path: &Path) {
         if let Ok(file) = self.open_read(path) {
-            file.start_writeback();
+            file.start_writeback(0..file.len().unwrap_or(0));
         }
     }
 

@@ -9,8 +9,9 @@
 //! *leaves* the journal before it is truncated or compacted, and before another log takes its name: it is flushed, and a `Forget`
 //! entry voids (invalidates) its earlier entries.
 //!
-//! The files are created at their first use, grow just ahead of their frames, and are removed by a clean shutdown. When they have
-//! no space, each log is synced separately.
+//! The checkpointer creates the files at startup, and a clean shutdown removes them. They grow just ahead of their frames, and shrink
+//! at reuse to the size that suits their logs (`policy`). A reused file keeps its old bytes, unless a log was deleted. When the files
+//! have no space, each log is synced separately.
 //!
 //! # Invariants
 //!
@@ -29,6 +30,7 @@ mod replay;
 mod restored;
 mod rule;
 mod scan;
+mod selection;
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -44,13 +46,14 @@ use crate::error::StorageError;
 
 use file::JournalFile;
 use frame::{BLOCK, FRAME_HEAD, encode_head};
-pub(crate) use frame::{Entry, Frame, Location};
-use policy::Load;
-pub(crate) use policy::{TailSize, Urgency, is_worth_journaling};
+pub(crate) use frame::{Creation, Entry, Frame, Location};
+use policy::{Load, suitable_len};
+pub(crate) use policy::{TailSize, Urgency};
 pub(crate) use replay::replay;
 pub(crate) use rule::ReplayRule;
 pub use scan::JournalFlaw;
 pub(crate) use scan::{FrameId, ScanOutcome, scan};
+pub(crate) use selection::{Candidate, Choice, select};
 
 /// The names of the two journal files.
 pub const JOURNAL_FILES: [&str; 2] = ["journal-a", "journal-b"];
@@ -101,6 +104,10 @@ struct FileState {
     first_period: Option<u32>,
     /// The file accepts no more frames until it is reused.
     is_closed: bool,
+    /// The file has bytes of frames, including those before its reuse.
+    has_bytes: bool,
+    /// Those may be records of a deleted log, so its reuse erases them.
+    must_erase: bool,
 }
 
 impl FileState {
@@ -121,13 +128,17 @@ impl FileState {
         self.position as f64 / self.limit as f64
     }
 
+    fn is_large(&self) -> bool {
+        self.position >= suitable_len(self.logs.len())
+    }
+
     /// Writes a frame, and returns the write number to pass to `JournalFile::sync`.
     fn append(&mut self, disk: &Disk, file: &JournalFile, frame: &[u8]) -> Result<u64, StorageError> {
         debug_assert!(self.is_open(), "a frame is written to a closed file");
         debug_assert!(self.position + frame.len() as u64 <= self.limit, "a frame exceeds its file");
         self.first_period.get_or_insert_with(|| disk.period.load(Ordering::Relaxed));
         let start = self.position;
-        self.position += frame.len() as u64;
+        (self.position, self.has_bytes) = (start + frame.len() as u64, true);
         let mut write = file.write(disk, frame, start)?;
         if self.position > self.len {
             let len = self.position.next_multiple_of(GROWTH_STEP).min(self.limit);
@@ -180,7 +191,7 @@ impl Journal {
             state: Mutex::default(),
             tending: Mutex::new(()),
             frames: AtomicU64::new(0),
-            untended: AtomicBool::new(false),
+            untended: AtomicBool::new(max_bytes / 2 >= 2 * BLOCK as u64),
             load: Load::default(),
         }
     }
@@ -226,6 +237,9 @@ impl Journal {
         let written = half.append(disk, &file, frame.salted(half.salt));
         // No frame may follow a failed write, because replay would report the gap as corruption.
         half.is_closed = written.is_err();
+        if half.is_large() {
+            self.untended.store(true, Ordering::Release);
+        }
         drop(state);
         match written {
             Ok(write) => file.sync(disk, write).map(|()| true),
@@ -314,7 +328,8 @@ impl Journal {
         (used, halves.iter().map(|half| half.len).sum())
     }
 
-    /// Closes a file to new frames if it is the only one with frames, and `is_due` returns true for its `first_period`.
+    /// Closes a file to new frames if it is the only one with frames, and it is large or `is_due` returns true for its
+    /// `first_period`.
     pub(crate) fn close_file_if(&self, is_due: impl FnOnce(u32) -> bool) {
         let [a, b] = &mut self.state.lock().halves;
         let (half, first_period) = match (a.first_period, b.first_period) {
@@ -322,7 +337,7 @@ impl Journal {
             (None, Some(period)) => (b, period),
             _ => return,
         };
-        if !half.is_closed && is_due(first_period) {
+        if !half.is_closed && (half.is_large() || is_due(first_period)) {
             half.is_closed = true;
             self.untended.store(true, Ordering::Release);
         }
@@ -333,7 +348,20 @@ impl Journal {
         let state = self.state.lock();
         let at = state.earliest(|half| half.is_closed && half.has_frames())?;
         let (closed, other) = (&state.halves[at], &state.halves[1 - at]);
-        Some(Urgency::of(closed.used_share(), if other.is_open() { other.used_share() } else { 1.0 }))
+        let closed_share = if closed.is_large() || other.is_large() { 1.0 } else { closed.used_share() };
+        Some(Urgency::of(closed_share, if other.is_open() { other.used_share() } else { 1.0 }))
+    }
+
+    /// Has the bytes that the files have now erased when they are next reused. Returns whether there are any.
+    pub(crate) fn request_erasure(&self) -> bool {
+        let halves = &mut self.state.lock().halves;
+        halves.iter_mut().for_each(|half| half.must_erase = half.has_bytes);
+        halves.iter().any(|half| half.must_erase)
+    }
+
+    /// Erases the files that [must be erased](Journal::request_erasure) and have no frames, which nothing would reuse.
+    pub(crate) fn erase_unused(&self, disk: &Disk) -> Result<(), StorageError> {
+        self.renew_where(disk, &|_| Ok(()), |half| half.must_erase && half.is_open() && !half.has_frames())
     }
 
     /// Creates the files that are missing, and reuses those that are closed.
@@ -385,12 +413,13 @@ impl Journal {
         drop(state);
         flush(&logs)?;
         let (_, usable) = disk.total_and_usable()?;
+        let len = len.min(suitable_len(logs.len()) + GROWTH_STEP);
         let limit = self.max_len.min(whole_blocks(usable / SPACE_SHARE)).max(len);
         let is_wanted = limit > BLOCK as u64 && !disk.is_full() && disk.check_open().is_ok();
         if is_wanted && unless_full(self.begin(disk, at, len, limit))? { Ok(()) } else { self.remove(disk, at) }
     }
 
-    /// Durably gives a file a new salt and sequence number. `len` is its length, or 0 if it is new.
+    /// Durably gives a file a new salt and sequence number. `len` is the length that it keeps, or 0 if it is new.
     fn begin(&self, disk: &Disk, at: usize, len: u64, limit: u64) -> Result<(), StorageError> {
         let existing = self.state.lock().halves[at].file.clone();
         let file = existing.map_or_else(|| JournalFile::create(disk, &path(disk, at)).map(Arc::new), Ok)?;
@@ -399,15 +428,30 @@ impl Journal {
         state.halves[at].file = Some(Arc::clone(&file));
         state.sequence += 1;
         let (salt, sequence) = (Uuid::new_v4().as_u64_pair().1, state.sequence);
+        let FileState { len: old_len, must_erase, has_bytes, .. } = state.halves[at];
         drop(state);
         file.sync(disk, file.write(disk, &encode_head(salt, sequence), 0)?)?;
-        let new_len = if len == 0 { GROWTH_STEP.min(limit) } else { len };
-        if len == 0 {
+        let new_len = if len == 0 {
+            GROWTH_STEP.min(limit)
+        } else if must_erase {
+            GROWTH_STEP.min(len)
+        } else {
+            len
+        };
+        if new_len < old_len {
+            file.set_len(disk, new_len)?;
+        }
+        if len == 0 || must_erase {
             file.sync(disk, file.write_zeros(disk, BLOCK as u64..new_len)?)?;
+        }
+        if len == 0 {
             disk.write_file(&disk.root().join(JOURNAL_MARKS[at]), &[])?;
             disk.sync_dir(disk.root())?;
         }
-        self.state.lock().halves[at] = FileState {
+        let half = &mut self.state.lock().halves[at];
+        *half = FileState {
+            has_bytes: has_bytes && !must_erase,
+            must_erase: half.must_erase && !must_erase,
             file: Some(file),
             len: new_len,
             limit,

@@ -12,6 +12,7 @@
 //! | a segment | `segment`, `index`, `names`, `walk`, `times`, `sketch` |
 //! | producer state and leader epochs | `producers`, `epochs` |
 //! | one sync for many logs | `journal`, `log/journaled`, `log/buffering`, `broker/src/partition/flusher.rs` |
+//! | bulk IO and back-pressure | `disk/pacing`, `disk/writeback`, `checkpointer/backlog`, `broker/core/src/bulk_io.rs` |
 //! | startup and recovery | `dir/startup`, `closed`, `dir/known_times`, `recovery`, `dir/corruption` |
 //! | lost data | `segment_list`, `suspects`, `dir/lost_logs`, `dir/strays`, `write_time` |
 //! | retention | `retention`, `dir/retention_schedule`, `broker/src/tasks/retention` |
@@ -103,6 +104,7 @@ pub use dir::{
 pub use dir::{LogOrigin, StrayReach};
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
 pub use disk::{MapFaults, check_records, copy_records, write_records};
+pub use disk::{Pacer, Permit, Work};
 pub use disk::{is_locked, lower_thread_priority, set_mmap_threshold, trim_heap};
 pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};

@@ -167,6 +167,8 @@ pub(crate) struct Writer {
     /// `writeback`).
     unreported_bytes: u32,
     bytes_since_snapshot: u32,
+    /// The reported bytes that no flush has taken yet.
+    backlog: u64,
 }
 
 impl Writer {
@@ -194,6 +196,7 @@ impl Writer {
             is_queued: false,
             unreported_bytes: 0,
             bytes_since_snapshot: 0,
+            backlog: 0,
         }
     }
 
@@ -526,6 +529,7 @@ impl Log {
         }
         self.removal.mark_deleted();
         drop(writer);
+        self.clear_backlog();
         self.segments.load().iter().for_each(|s| s.retire());
     }
 

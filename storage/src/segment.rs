@@ -16,7 +16,7 @@ use bytes::Bytes;
 use jackdaw_protocol::records::Header;
 use parking_lot::Mutex;
 
-use crate::disk::{DataFile, Disk, Map, Slot, What};
+use crate::disk::{DataFile, Disk, Map, Slot, What, Work};
 use crate::error::StorageError;
 use crate::index::{
     AbortedTxn, IndexEntry, OffsetIndex, TimeIndex, floor_by_offset_in, floor_by_position_in, is_time_entry_due,
@@ -248,6 +248,11 @@ impl Segment {
         let file = self.open_file()?;
         let may_be_buffered = !self.is_sealed() && self.disk.buffer_budget.get().is_some();
         Ok(if may_be_buffered { file.with_overlay(Arc::<TailBuffer>::clone(self.buffer())) } else { file })
+    }
+
+    /// [`Segment::open_read`] for `work` that reads the segment from front to back.
+    pub(crate) fn open_paced(&self, work: Work, topic: &Arc<str>) -> Result<DataFile, StorageError> {
+        Ok(self.open_read()?.paced(&self.disk, (work, topic), self.end().size.into()))
     }
 
     fn open_file(&self) -> Result<DataFile, StorageError> {

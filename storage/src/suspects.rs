@@ -48,6 +48,10 @@ pub(crate) fn read_copy_id(disk: &Disk, directory: &Path) -> Result<(i64, Option
     Ok(id.map_or((0, None), |id| (id, fields.next().and_then(|dir| dir.parse().ok()))))
 }
 
+pub(crate) fn encode_copy_id(disk: &Disk, id: i64) -> Vec<u8> {
+    format!("{id}\n{}\n", disk.directory_id.get().copied().unwrap_or_default()).into_bytes()
+}
+
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
 enum Stored {
     #[default]

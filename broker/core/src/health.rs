@@ -14,8 +14,8 @@
 //! | slow | the active controller's node has left ISRs | none | resign, if the other voters can replace it | the next election | [`node`] |
 //! | behind | a follower lacks records | `replica.lag.time.max.ms` | it leaves the ISR | it catches up | `broker/src/partition/leader.rs` |
 //!
-//! [`node`] has all that a broker decides about itself, and [`step_down`] the partitions' states after a verdict. Background work
-//! [slows down](pace) before a directory is blamed.
+//! [`node`] has all that a broker decides about itself, and [`step_down`] the partitions' states after a verdict. The broker's own
+//! [bulk IO](crate::bulk_io) keeps a disk's queue short, so it is no cause of a verdict.
 //!
 //! The ISR may shrink at any time, and a leader waits for its successor (`broker/src/control_plane/handover.rs`). So a wrong verdict
 //! costs a copy or a pause, and never a record.
@@ -24,7 +24,6 @@ pub mod backoff;
 pub mod directory;
 pub mod metadata;
 pub mod node;
-pub mod pace;
 pub mod reports;
 pub mod step_down;
 mod timer;

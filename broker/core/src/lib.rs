@@ -4,12 +4,13 @@
 //! first, and not the reverse.
 //!
 //! 1. [`limits`], [`budget`], [`clock`], [`latency`], [`config`], [`metadata`], [`TopicPartition`], and the state
-//!    machines [`group`], [`txn`], [`share`], [`fetch`], [`mirroring`] and [`quota`]
+//!    machines [`group`], [`txn`], [`share`], [`fetch`], [`mirroring`], [`quota`] and [`bulk_io`]
 //! 2. [`controller`]: the active controller's decisions about the metadata
 //!
 //! Only [`config`] opens a file, and only [`clock`] reads the time.
 
 pub mod budget;
+pub mod bulk_io;
 pub mod clock;
 pub mod config;
 pub mod controller;

@@ -143,9 +143,6 @@ pub const RECORD_FAULTS: usize = 100;
 /// How often it is looked whether a segment lacks the sketch of its keys.
 pub const SKETCH_CHECK: Duration = Duration::from_secs(2);
 
-/// The most that is read of the sealed segments of each log directory to build sketches of their keys.
-pub const SKETCH_BYTES_PER_SECOND: usize = 16 * 1024 * 1024;
-
 /// What one question for the facts of logs may read of segments that have no sketch yet.
 pub const SKETCH_BYTES_AT_ONCE: u64 = 32 * 1024 * 1024;
 

@@ -165,7 +165,7 @@ fn a_round_reads_no_more_at_once_than_there_is_memory_to_read_through() {
         assert_eq!(log.set_high_watermark(20_000), 20_000);
         let dirty = log.compaction_candidate(1, None).unwrap().expect("it is dirty");
         read.0.store(0, Ordering::SeqCst);
-        log.compact(&dirty, None, &mut memory(&config(settings)), &mut Throttle::new(&idle(&[]), None), 1).unwrap();
+        log.compact(&dirty, None, &mut memory(&config(settings)), &mut Throttle { cleaner: &idle(&[]) }, 1).unwrap();
         read.0.load(Ordering::SeqCst)
     };
     let small = largest_read(&[("log.cleaner.io.buffer.size", "20000")]);
@@ -188,7 +188,7 @@ fn a_round_learns_no_more_keys_than_the_load_factor_lets_into_the_memory_for_the
         let buffer = ("log.cleaner.dedupe.buffer.size", "1048577");
         let config = config(&[buffer, ("log.cleaner.io.buffer.load.factor", load_factor)]);
         let dirty = log.compaction_candidate(1, None).unwrap().expect("it is dirty");
-        log.compact(&dirty, None, &mut memory(&config), &mut Throttle::new(&cleaner, None), 1).unwrap().keys
+        log.compact(&dirty, None, &mut memory(&config), &mut Throttle { cleaner: &cleaner }, 1).unwrap().keys
     };
     // There is room for some 43,000.
     assert!((4_000..5_000).contains(&keys("0.1")));
@@ -197,7 +197,7 @@ fn a_round_learns_no_more_keys_than_the_load_factor_lets_into_the_memory_for_the
 
 #[test]
 fn a_round_waits_where_it_reads_and_writes_more_than_is_set() {
-    let pace = |settings: &[(&str, &str)]| Throttle::new(&idle(settings), None).throttle(1_000_000);
+    let pace = |settings: &[(&str, &str)]| Throttle { cleaner: &idle(settings) }.throttle(1_000_000);
     assert_eq!(pace(&[]), Pace::Go);
     assert_eq!(pace(&[("log.cleaner.io.max.bytes.per.second", "1000000")]), Pace::Wait);
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jackdaw_broker_core::health::TICK;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{AppendError, Appended, Log, Origin, TxnCheck};
 
@@ -44,7 +45,11 @@ impl Partition {
     ) -> Option<i32> {
         let location = self.location.load();
         let queue = location.handle.queue();
-        if queue.is_slow() || self.will_flush(&location, records) || location.is_stalled() {
+        if queue.is_slow()
+            || self.will_flush(&location, records)
+            || is_held_back(&location, records)
+            || location.is_stalled()
+        {
             return None;
         }
         let appending = queue.begin_inline()?;
@@ -101,7 +106,23 @@ impl Partition {
         // Queue one append for each log at a time, so that a hung file occupies only one of the directory's threads. Appends that
         // sync for `flush.messages` skip this lock, so that they can share a sync.
         let _first = if self.will_flush(&location, records) { None } else { Some(location.queued.lock().await) };
+        if is_held_back(&location, records) {
+            self.await_disk().await;
+        }
         location.handle.queue().append(append).await
+    }
+
+    /// Waits while the partition's topic is [held back](Log::is_held_back), and this broker leads it.
+    pub(crate) async fn await_disk(&self) {
+        loop {
+            let location = self.location.load_full();
+            let resumed = location.handle.bulk_io.resumed.notified();
+            if !location.log.is_held_back() || !self.is_leader() {
+                return;
+            }
+            // A change of leader and a failure of the disk send no notification.
+            let _ = tokio::time::timeout(TICK, resumed).await;
+        }
     }
 
     /// Whether `flush.messages` makes this append wait for a sync.
@@ -130,8 +151,12 @@ impl Partition {
     }
 }
 
-/// Prepares the next segment and finishes rolled ones in the background, so that appends need not wait for that work. This is
-/// needed a few times for each segment.
+/// Only producers wait for the disk to catch up. Coordinators write little, and other topics' clients wait for them.
+fn is_held_back(location: &LogLocation, records: Records<'_>) -> bool {
+    records.origin == Origin::Client && location.log.is_held_back()
+}
+
+/// Prepares the next segment in the background, so that appends need not wait for that work. This is needed once for each segment.
 pub(crate) fn tend(location: &LogLocation) {
     let (log, handle) = (location.log.clone(), location.handle.clone());
     match tokio::runtime::Handle::try_current() {
@@ -143,6 +168,6 @@ pub(crate) fn tend(location: &LogLocation) {
 fn tend_now(log: &Log) {
     if let Err(error) = log.tend() {
         let (topic, partition) = (log.topic(), log.partition());
-        tracing::debug!(topic, partition, %error, "background segment maintenance failed; deferring it to the next roll or flush");
+        tracing::debug!(topic, partition, %error, "cannot prepare the next segment; the roll creates it");
     }
 }

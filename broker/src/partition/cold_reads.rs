@@ -1,87 +1,97 @@
 //! Loads records that are not in the page cache, on a bounded number of threads for each log directory.
+//!
+//! A topic's consumers have at most half of those threads, and so have its followers. So a fetch of many cold partitions queues its
+//! loads behind each other, and not ahead of those of other topics. The device's [window](super::bulk_io) paces the reads themselves.
 
-use std::sync::Arc;
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use jackdaw_broker_core::limits;
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{AbortHandle, JoinHandle};
 
-use super::{DirHandle, FetchWaiter, Reader};
+use super::{DirHandle, FetchWaiter, Partition, Reader};
 use crate::spawn;
 use crate::tiering::reads::TieredReads;
 
-/// The number of each directory's read threads that consumers cannot use, so that they do not delay replication.
-const RESERVED_FOR_FOLLOWERS: usize = 2;
+const TOPIC_READERS: usize = limits::COLD_READERS / 2;
 
-/// The permits that limit the concurrent disk reads of one log directory.
-#[derive(Clone)]
-pub(crate) struct Permits {
-    shared: Arc<Semaphore>,
-    reserved: Arc<Semaphore>,
-    /// The directory. It is notified of consumers' disk reads, because they can explain slow commits.
-    dir: Option<Arc<DirHandle>>,
-}
+/// The permits that a load needs: that of its topic, and then that of its directory.
+pub(crate) struct Permits([Arc<Semaphore>; 2]);
+
+type Acquired = [OwnedSemaphorePermit; 2];
 
 impl Permits {
-    pub(super) fn new(dir: Option<Arc<DirHandle>>) -> Permits {
-        let shared = Arc::new(Semaphore::new(limits::COLD_READERS - RESERVED_FOR_FOLLOWERS));
-        Permits { shared, reserved: Arc::new(Semaphore::new(RESERVED_FOR_FOLLOWERS)), dir }
+    fn try_acquire(&self) -> Option<Acquired> {
+        let [topic, dir] = self.0.clone();
+        Some([topic.try_acquire_owned().ok()?, dir.try_acquire_owned().ok()?])
     }
 
-    fn try_acquire(&self, reader: Reader) -> Option<OwnedSemaphorePermit> {
-        let reserved = if reader == Reader::Replica { self.reserved.clone().try_acquire_owned().ok() } else { None };
-        reserved.or_else(|| self.shared.clone().try_acquire_owned().ok())
+    async fn acquire(self) -> Option<Acquired> {
+        let [topic, dir] = self.0;
+        Some([topic.acquire_owned().await.ok()?, dir.acquire_owned().await.ok()?])
     }
 
-    async fn acquire(&self, reader: Reader) -> Option<OwnedSemaphorePermit> {
-        tokio::select! {
-            biased;
-            permit = self.reserved.clone().acquire_owned(), if reader == Reader::Replica => permit.ok(),
-            permit = self.shared.clone().acquire_owned() => permit.ok(),
-        }
-    }
-
-    /// Runs `work` on a thread that may block, once a permit is free.
-    pub(crate) async fn run(self, reader: Reader, work: impl FnOnce() + Send + 'static) {
-        let permit = self.acquire(reader).await;
-        let _ = self.spawn(permit, reader, work).await;
-    }
-
-    /// Runs `work` on the blocking pool. Dropping the returned handle does not cancel it, so the thread itself holds the permit.
-    /// If `work` panics, the panic hook logs that.
-    fn spawn(
-        &self,
-        permit: Option<OwnedSemaphorePermit>,
-        reader: Reader,
-        work: impl FnOnce() + Send + 'static,
-    ) -> JoinHandle<()> {
-        let dir = self.dir.clone().filter(|_| reader == Reader::Consumer);
-        spawn::blocking(move || {
-            work();
-            dir.inspect(|dir| dir.health.note_consumer_read());
-            drop(permit);
-        })
+    /// Runs `work` on a thread that may block, once the permits are free.
+    pub(crate) async fn run(self, work: impl FnOnce() + Send + 'static) {
+        let _ = start(self.acquire().await, work).await;
     }
 }
 
-/// The state for reads that miss the page cache: the read permits of all log directories, and the reader of the object store.
+/// Runs `work` on the blocking pool. Dropping the returned handle does not cancel it, so the thread itself holds the permits. If
+/// `work` panics, the panic hook logs that.
+fn start(permits: Option<Acquired>, work: impl FnOnce() + Send + 'static) -> JoinHandle<()> {
+    spawn::blocking(move || {
+        work();
+        drop(permits);
+    })
+}
+
+/// The read threads of one log directory.
+struct Readers {
+    all: Arc<Semaphore>,
+    /// By topic, and whether followers read it. An entry lives as long as its loads.
+    by_topic: Mutex<HashMap<(Arc<str>, bool), Weak<Semaphore>>>,
+}
+
+impl Readers {
+    fn new() -> Readers {
+        Readers { all: Arc::new(Semaphore::new(limits::COLD_READERS)), by_topic: Mutex::default() }
+    }
+
+    fn permits(&self, topic: &Arc<str>, reader: Reader) -> Permits {
+        let (mut by_topic, key) = (self.by_topic.lock(), (topic.clone(), reader == Reader::Replica));
+        let own = by_topic.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
+            if by_topic.len() == by_topic.capacity() {
+                by_topic.retain(|_, permits| permits.strong_count() > 0);
+            }
+            let own = Arc::new(Semaphore::new(TOPIC_READERS));
+            by_topic.insert(key, Arc::downgrade(&own));
+            own
+        });
+        Permits([own, self.all.clone()])
+    }
+}
+
+/// The state for reads that miss the page cache: the read threads of all log directories, and the reader of the object store.
 pub(crate) struct ColdReads {
-    dirs: Vec<Permits>,
-    /// The permits for work that belongs to no log directory.
-    other: Permits,
+    dirs: Vec<(Arc<DirHandle>, Readers)>,
     pub(crate) tiered: Arc<TieredReads>,
 }
 
 impl ColdReads {
     pub(crate) fn new(dirs: &[Arc<DirHandle>], tiered: Arc<TieredReads>) -> ColdReads {
-        let dirs = dirs.iter().map(|dir| Permits::new(Some(dir.clone()))).collect();
-        ColdReads { dirs, other: Permits::new(None), tiered }
+        ColdReads { dirs: dirs.iter().map(|dir| (dir.clone(), Readers::new())).collect(), tiered }
     }
 
-    pub(crate) fn permits(&self, dir: Option<&Arc<DirHandle>>) -> Permits {
-        let is_own = |it: &&Permits| it.dir.as_ref().zip(dir).is_some_and(|(known, dir)| Arc::ptr_eq(known, dir));
-        self.dirs.iter().find(is_own).unwrap_or(&self.other).clone()
+    pub(crate) fn permits(&self, partition: &Partition, reader: Reader) -> Permits {
+        let own = partition.dir_handle();
+        match self.dirs.iter().find(|(dir, _)| Arc::ptr_eq(dir, &own)) {
+            Some((_, readers)) => readers.permits(partition.topic(), reader),
+            None => Readers::new().permits(partition.topic(), reader),
+        }
     }
 }
 
@@ -97,7 +107,6 @@ impl Load {
     /// Starts `work`, and wakes `waiter` when it is done.
     pub(super) fn start(
         permits: Permits,
-        reader: Reader,
         offset: i64,
         waiter: Arc<FetchWaiter>,
         work: impl FnOnce() + Send + 'static,
@@ -105,14 +114,14 @@ impl Load {
         let is_done = Arc::new(AtomicBool::new(false));
         let done = is_done.clone();
         // Start the read here, not in the task: the response may be sent, and this load dropped, before the task is first polled.
-        let started = match permits.try_acquire(reader) {
-            Some(permit) => Ok(permits.spawn(Some(permit), reader, work)),
+        let started = match permits.try_acquire() {
+            Some(acquired) => Ok(start(Some(acquired), work)),
             None => Err(work),
         };
         let task = spawn::task(async move {
             match started {
                 Ok(thread) => drop(thread.await),
-                Err(work) => permits.run(reader, work).await,
+                Err(work) => permits.run(work).await,
             }
             done.store(true, Ordering::Release);
             waiter.wake();
@@ -128,14 +137,6 @@ impl Load {
 impl Drop for Load {
     fn drop(&mut self) {
         self.task.abort();
-    }
-}
-
-#[cfg(test)]
-impl Permits {
-    /// Takes every permit that a consumer can get.
-    pub(crate) fn take_shared(&self) -> Option<OwnedSemaphorePermit> {
-        self.shared.clone().try_acquire_many_owned(self.shared.available_permits() as u32).ok()
     }
 }
 

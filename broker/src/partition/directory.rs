@@ -1,5 +1,6 @@
-//! The broker's handle on one log directory. Each part has one job: `flusher` syncs logs, `disk_queue` bounds the threads that wait
-//! for the disk, `health` measures delays and holds the verdicts, and `space` holds the last measurement of the disk space.
+//! The broker's handle on one log directory. Each part has one job: `flusher` syncs logs, `bulk_io` paces what would delay those
+//! syncs, `disk_queue` bounds the threads that wait for the disk, `health` measures delays and holds the verdicts, and `space` holds the last
+//! measurement of the disk space.
 
 mod commit_delay;
 pub(super) mod health;
@@ -11,6 +12,7 @@ use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_storage::LogDir;
 
+use super::bulk_io::{BulkIo, Device};
 use super::disk_queue::DiskQueue;
 use super::flusher::Flusher;
 use super::workers::Workers;
@@ -23,6 +25,7 @@ pub struct DirHandle {
     dir: Arc<LogDir>,
     queue: Arc<DiskQueue>,
     pub(crate) flusher: Arc<Flusher>,
+    pub(crate) bulk_io: Arc<BulkIo>,
     pub(crate) health: Arc<DirHealth>,
     space: DirSpace,
 }
@@ -31,14 +34,17 @@ impl DirHandle {
     /// Starts the directory's first sync thread.
     pub(crate) fn start(
         dir: Arc<LogDir>,
+        device: Arc<Device>,
         clock: Arc<Clock>,
         workers: Arc<Workers>,
         supervisor: Arc<Supervisor>,
     ) -> std::io::Result<Arc<DirHandle>> {
         let queue = Arc::new(DiskQueue::new(clock.clone(), workers));
-        let health = Arc::new(DirHealth::new(dir.clone(), queue.clone()));
-        let flusher = Flusher::start(dir.clone(), clock, health.clone(), supervisor)?;
-        Ok(Arc::new(DirHandle { dir, queue, flusher, health, space: DirSpace::default() }))
+        let bulk_io = Arc::new(BulkIo::new(device));
+        dir.set_pacer(bulk_io.clone());
+        let health = Arc::new(DirHealth::new(dir.clone(), queue.clone(), bulk_io.clone()));
+        let flusher = Flusher::start(dir.clone(), clock, (health.clone(), bulk_io.clone()), supervisor)?;
+        Ok(Arc::new(DirHandle { dir, queue, flusher, bulk_io, health, space: DirSpace::default() }))
     }
 
     /// Completes the syncs that were requested so far, then stops and joins the threads.

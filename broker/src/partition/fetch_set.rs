@@ -374,9 +374,9 @@ impl FetchSet {
             if read.is_cold && member.load.is_none() && loadable > 0 {
                 let max_bytes = usize::try_from(wanted.params.max_bytes).unwrap_or(0).min(bounds.max_bytes);
                 loadable = loadable.saturating_sub(max_bytes.max(1));
-                let (permits, bound) = (cold_reads.permits(Some(&partition.dir_handle())), read.bound);
-                let work = move || partition.load_records(offset, max_bytes, bound, read_committed);
-                member.load = Some(Box::new(Load::start(permits, reader, offset, self.waiter.clone(), work)));
+                let (permits, bound) = (cold_reads.permits(&partition, reader), read.bound);
+                let work = move || partition.load_records(reader, offset, max_bytes, bound, read_committed);
+                member.load = Some(Box::new(Load::start(permits, offset, self.waiter.clone(), work)));
             }
             round.visits.push(Visit { slot, result: Ok(read), is_idle });
         }

@@ -1,33 +1,68 @@
 //! Selects the next job for the sync threads of a log directory from the waiting logs. No I/O.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 
 use jackdaw_broker_core::limits::SYNC_THREADS;
 
 /// The most logs that one thread flushes before it reports their results.
 const FLUSH_LOGS_MAX: usize = 64;
+/// A topic that has more to write than this is flushed in bulk jobs.
+const SMALL_BYTES: u64 = 128 << 10;
+/// The most bulk jobs of one topic, so that another one finds a thread.
+const TOPIC_THREADS: usize = SYNC_THREADS / 2;
 
 /// The kind of job that a sync thread runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum SyncJob {
-    /// Syncs all waiting logs through the journal. Only one such job runs at a time, so logs that are queued meanwhile share the
+    /// Syncs the waiting logs through the journal. Only one such job runs at a time, so logs that are queued meanwhile share the
     /// next sync.
     Journal,
-    /// Syncs the files of each log that could not be synced through the journal. These logs are divided among the free threads.
+    /// Syncs the files of logs that could not be synced through the journal. These logs are divided among the free threads.
     Flush,
+    /// The same for the logs of one topic that has much to write. These jobs have their own threads, so they delay no small flush.
+    Bulk(Arc<str>),
+}
+
+/// A log that needs a flush, with its topic and the bytes to write.
+pub(super) type Unflushed<T> = (T, Arc<str>, u64);
+
+/// The logs that wait for one kind of flush, and the number of its jobs in flight.
+struct Flushes<T> {
+    logs: VecDeque<T>,
+    running: usize,
+}
+
+impl<T> Flushes<T> {
+    fn new() -> Flushes<T> {
+        Flushes { logs: VecDeque::new(), running: 0 }
+    }
+
+    fn can_start(&self, threads: usize) -> bool {
+        !self.logs.is_empty() && self.running < threads
+    }
+
+    fn start(&mut self, threads: usize) -> Vec<T> {
+        let share = self.logs.len().div_ceil(threads - self.running);
+        self.running += 1;
+        self.logs.drain(..share.min(FLUSH_LOGS_MAX)).collect()
+    }
 }
 
 /// The logs that wait for a sync, and the number of jobs in flight.
 pub(super) struct FlushScheduler<T> {
     asked: Vec<T>,
-    left: VecDeque<T>,
-    /// The number of jobs in flight, indexed by [`SyncJob`].
-    under_way: [usize; 2],
+    is_journal_running: bool,
+    small: Flushes<T>,
+    /// The topics with bulk flushes, in the order of their turns.
+    bulk: VecDeque<(Arc<str>, Flushes<T>)>,
+    bulk_running: usize,
 }
 
 impl<T> Default for FlushScheduler<T> {
     fn default() -> FlushScheduler<T> {
-        FlushScheduler { asked: Vec::new(), left: VecDeque::new(), under_way: [0; 2] }
+        let (asked, bulk) = (Vec::new(), VecDeque::new());
+        FlushScheduler { asked, is_journal_running: false, small: Flushes::new(), bulk, bulk_running: 0 }
     }
 }
 
@@ -36,44 +71,73 @@ impl<T> FlushScheduler<T> {
         self.asked.push(log);
     }
 
-    /// The kinds of job that can start. The journal comes first, because requests wait for it.
-    fn possible(&self) -> impl Iterator<Item = SyncJob> {
-        let count = |turn: SyncJob| self.under_way[turn as usize];
-        let turns = [
-            (SyncJob::Journal, !self.asked.is_empty() && count(SyncJob::Journal) == 0),
-            (SyncJob::Flush, !self.left.is_empty() && count(SyncJob::Flush) < SYNC_THREADS),
-        ];
-        turns.into_iter().filter_map(|(turn, may)| may.then_some(turn))
+    fn can_journal(&self) -> bool {
+        !self.asked.is_empty() && !self.is_journal_running
+    }
+
+    /// The position of the topic whose bulk job can start.
+    fn next_bulk(&self) -> Option<usize> {
+        let has_thread = self.bulk_running < SYNC_THREADS;
+        has_thread.then(|| self.bulk.iter().position(|(_, flushes)| flushes.can_start(TOPIC_THREADS)))?
     }
 
     /// How many kinds of job can start.
     pub(super) fn ready(&self) -> usize {
-        self.possible().count()
+        let kinds = [self.can_journal(), self.small.can_start(SYNC_THREADS), self.next_bulk().is_some()];
+        kinds.into_iter().map(usize::from).sum()
     }
 
     /// The number of jobs in flight.
     pub(super) fn under_way(&self) -> usize {
-        self.under_way.iter().sum()
+        usize::from(self.is_journal_running) + self.small.running + self.bulk_running
     }
 
-    /// Starts the next job, and returns its kind and its logs.
+    /// Starts the next job, the smallest kind first, and returns its kind and its logs.
     pub(super) fn take(&mut self) -> Option<(SyncJob, Vec<T>)> {
-        let turn = self.possible().next()?;
-        let logs = match turn {
-            SyncJob::Journal => std::mem::take(&mut self.asked),
-            SyncJob::Flush => {
-                let share = self.left.len().div_ceil(SYNC_THREADS - self.under_way[turn as usize]);
-                self.left.drain(..share.min(FLUSH_LOGS_MAX)).collect()
-            }
-        };
-        self.under_way[turn as usize] += 1;
-        Some((turn, logs))
+        if self.can_journal() {
+            self.is_journal_running = true;
+            return Some((SyncJob::Journal, std::mem::take(&mut self.asked)));
+        }
+        if self.small.can_start(SYNC_THREADS) {
+            return Some((SyncJob::Flush, self.small.start(SYNC_THREADS)));
+        }
+        let (topic, mut flushes) = self.bulk.remove(self.next_bulk()?)?;
+        let logs = flushes.start(TOPIC_THREADS);
+        self.bulk.push_back((topic.clone(), flushes));
+        self.bulk_running += 1;
+        Some((SyncJob::Bulk(topic), logs))
     }
 
-    /// Ends a job, and queues the logs in `left` for a flush.
-    pub(super) fn end(&mut self, turn: SyncJob, left: impl IntoIterator<Item = T>) {
-        self.under_way[turn as usize] -= 1;
-        self.left.extend(left);
+    /// Ends a job. The logs that it has `postponed` go first in the journal's next job, and those in `left` are queued for a flush.
+    pub(super) fn end(&mut self, job: &SyncJob, postponed: Vec<T>, left: Vec<Unflushed<T>>) {
+        match job {
+            SyncJob::Journal => self.is_journal_running = false,
+            SyncJob::Flush => self.small.running -= 1,
+            SyncJob::Bulk(topic) => {
+                self.bulk_running -= 1;
+                self.bulk.retain_mut(|(other, flushes)| {
+                    flushes.running -= usize::from(other == topic);
+                    flushes.running > 0 || !flushes.logs.is_empty()
+                });
+            }
+        }
+        self.asked.splice(..0, postponed);
+        let mut totals: HashMap<Arc<str>, u64> = HashMap::new();
+        left.iter().for_each(|(_, topic, bytes)| *totals.entry(topic.clone()).or_default() += bytes);
+        for (log, topic, _) in left {
+            let flushes = if totals[&topic] > SMALL_BYTES { self.bulk_of(topic) } else { &mut self.small };
+            flushes.logs.push_back(log);
+        }
+    }
+
+    /// A topic that has had no job yet goes first.
+    fn bulk_of(&mut self, topic: Arc<str>) -> &mut Flushes<T> {
+        let at = self.bulk.iter().position(|(other, _)| *other == topic).unwrap_or_else(|| {
+            let at = self.bulk.iter().take_while(|(_, flushes)| flushes.running == 0).count();
+            self.bulk.insert(at, (topic, Flushes::new()));
+            at
+        });
+        &mut self.bulk[at].1
     }
 }
 

@@ -17,8 +17,9 @@ use jackdaw_broker_core::latency::Histogram;
 use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
+use super::bulk_io::BulkIo;
 use super::directory::health::DirHealth;
-use super::flush_scheduler::{FlushScheduler, SyncJob};
+use super::flush_scheduler::{FlushScheduler, SyncJob, Unflushed};
 use super::location::LogLocation;
 use super::{NotDurable, Partition, Wakeups, wakeups};
 use crate::spawn::{OnFailure, Supervisor};
@@ -57,6 +58,7 @@ pub(crate) struct Flusher {
     dir: Arc<LogDir>,
     clock: Arc<Clock>,
     health: Arc<DirHealth>,
+    bulk_io: Arc<BulkIo>,
     asked: Mutex<SyncQueue>,
     signal: Arc<Signal>,
     supervisor: Arc<Supervisor>,
@@ -82,7 +84,7 @@ impl Flusher {
     pub(super) fn start(
         dir: Arc<LogDir>,
         clock: Arc<Clock>,
-        health: Arc<DirHealth>,
+        (health, bulk_io): (Arc<DirHealth>, Arc<BulkIo>),
         supervisor: Arc<Supervisor>,
     ) -> std::io::Result<Arc<Flusher>> {
         let flusher = Arc::new_cyclic(|flusher| Flusher {
@@ -91,6 +93,7 @@ impl Flusher {
             clock,
             supervisor,
             health,
+            bulk_io,
             asked: Mutex::default(),
             journal_syncs: Histogram::default(),
             log_syncs: Histogram::default(),
@@ -212,44 +215,69 @@ impl Flusher {
 
     fn run(self: &Arc<Self>) {
         while let Some((turn, wanted)) = self.next() {
-            let mut taken = RunningJob { flusher: self, turn, wanted, left: Vec::new() };
-            match turn {
-                SyncJob::Journal => taken.left = self.journal(&mut taken.wanted),
-                SyncJob::Flush => self.flush(&taken.wanted),
+            let mut job = RunningJob { flusher: self, turn, wanted, postponed: Vec::new(), left: Vec::new() };
+            match job.turn {
+                SyncJob::Journal => self.journal(&mut job),
+                SyncJob::Flush | SyncJob::Bulk(_) => self.flush(&job.wanted),
             }
         }
     }
 
-    /// Syncs the logs through the journal. Removes the logs that need a flush instead from `wanted`, and returns them.
-    fn journal(&self, wanted: &mut Vec<SyncTarget>) -> Vec<SyncTarget> {
-        let (logs, frames) = (begin(wanted), self.dir.journal_frames());
-        let (Journaled { done, mut left }, duration) =
-            self.measure(wanted, || self.dir.journal(&logs), || self.dir.journal_frames() != frames);
+    /// Syncs the job's logs through the journal, except those that must wait or need a flush instead.
+    fn journal(&self, job: &mut RunningJob<'_>) {
+        let (logs, frames, sync) = (begin(&job.wanted), self.dir.journal_frames(), self.bulk_io.begin_journal_sync());
+        let has_synced = || self.dir.journal_frames() != frames;
+        let (Journaled { done, mut left, postponed, has_light_topic, bulk_bytes }, duration) =
+            self.measure(self.delays_commits(&job.wanted), || self.dir.journal(&logs), has_synced);
+        if has_light_topic && has_synced() {
+            sync.end(bulk_bytes, !postponed.is_empty())
+        } else {
+            sync.skip()
+        }
         if !done.is_empty() {
             self.journal_syncs.record(duration);
         }
-        report(wanted, done);
+        report(&job.wanted, done);
+        if left.is_empty() && postponed.is_empty() {
+            return;
+        }
         left.sort_unstable();
-        let mut indexes = 0..;
-        wanted.extract_if(.., |_| indexes.next().is_some_and(|at| left.binary_search(&at).is_ok())).collect()
+        for (at, target) in std::mem::take(&mut job.wanted).into_iter().enumerate() {
+            if left.binary_search(&at).is_ok() {
+                let (topic, bytes) = (target.0.topic().clone(), logs[at].unwritten_bytes());
+                job.left.push((target, topic, bytes));
+            } else if postponed.binary_search(&at).is_ok() {
+                job.postponed.push(target);
+            } else {
+                job.wanted.push(target);
+            }
+        }
     }
 
     fn flush(&self, wanted: &[SyncTarget]) {
-        let logs = begin(wanted);
-        let (results, duration) = self.measure(wanted, || self.dir.flush_in_groups(&logs), || true);
-        self.log_syncs.record(duration);
+        let (logs, stopwatch, delays_commits) = (begin(wanted), self.clock.stopwatch(), self.delays_commits(wanted));
+        let commit_syncs = delays_commits.then_some(&self.health.commit_syncs);
+        commit_syncs.inspect(|syncs| syncs.lock().begin_writeback());
+        self.dir.write_back(&logs);
+        commit_syncs.inspect(|syncs| syncs.lock().end_writeback());
+        let (results, _) = self.measure(delays_commits, || self.dir.flush_written(&logs), || true);
+        self.log_syncs.record(stopwatch.elapsed());
         report(wanted, results);
     }
 
-    /// Runs `sync`, and returns its result and duration. The duration counts as a commit delay if a replicated commit waits for
-    /// one of these logs and `has_synced` returns true.
+    /// Whether a replicated commit waits for one of these logs.
+    fn delays_commits(&self, wanted: &[SyncTarget]) -> bool {
+        wanted.iter().any(|(partition, _)| partition.delays_commits(self.health.is_degraded()))
+    }
+
+    /// Runs `sync`, and returns its result and duration. The duration counts as a commit delay if it `delays_commits` and
+    /// `has_synced` returns true.
     fn measure<T>(
         &self,
-        wanted: &[SyncTarget],
+        delays_commits: bool,
         sync: impl FnOnce() -> T,
         has_synced: impl FnOnce() -> bool,
     ) -> (T, Duration) {
-        let delays_commits = wanted.iter().any(|(partition, _)| partition.delays_commits(self.health.is_degraded()));
         let began = self.clock.monotonic();
         if delays_commits {
             self.health.commit_syncs.lock().begin(began);
@@ -324,13 +352,15 @@ struct RunningJob<'a> {
     /// The logs that this job syncs.
     wanted: Vec<SyncTarget>,
     /// The logs that the journal could not take, which need a flush.
-    left: Vec<SyncTarget>,
+    left: Vec<Unflushed<SyncTarget>>,
+    /// The logs that wait for the journal's next sync. They still count as being synced, so that they are not queued twice.
+    postponed: Vec<SyncTarget>,
 }
 
 impl Drop for RunningJob<'_> {
     fn drop(&mut self) {
         let mut asked = self.flusher.asked.lock();
-        asked.turns.end(self.turn, self.left.drain(..));
+        asked.turns.end(&self.turn, std::mem::take(&mut self.postponed), std::mem::take(&mut self.left));
         for wanted in &self.wanted {
             wanted.1.sync.running.store(false, Ordering::Relaxed);
             if wanted.1.sync.asked.load(Ordering::Acquire) {

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use jackdaw_broker_core::controller::mirrors::EPOCH_MARGIN;
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_protocol::records::Header;
-use jackdaw_storage::{AbortedTxn, Log, ReadError, StorageError};
+use jackdaw_storage::{AbortedTxn, Log, ReadError, StorageError, Work};
 
 use super::leader::{FetchRefused, Leader};
 use super::throttle::Allowances;
-use super::{Divergence, NotServed, Partition, ReplicaRefused, View};
+use super::{Divergence, NotServed, Partition, Reader, ReplicaRefused, View};
 
 /// The client that a read is for.
 #[derive(Clone, Copy)]
@@ -429,8 +429,9 @@ impl Partition {
 
     /// Loads what a read needs into the page cache: index, batch headers, records and transaction indexes. It blocks on the disk.
     /// Errors are ignored: an I/O error takes the directory offline, and any other error recurs when the response is read.
-    pub(crate) fn load_records(&self, offset: i64, max_bytes: usize, bound: i64, read_committed: bool) {
+    pub(crate) fn load_records(&self, reader: Reader, offset: i64, max_bytes: usize, bound: i64, read_committed: bool) {
         let log = Arc::clone(&self.log());
+        log.load(offset, max_bytes, if reader == Reader::Replica { Work::ReplicaRead } else { Work::ConsumerRead });
         let Ok(slice) = log.read(offset, max_bytes, true, bound) else { return };
         slice.populate();
         if read_committed {

@@ -3,8 +3,8 @@
 //! The fetcher works in *rounds*. A round syncs what the last one appended, requests records from the end of each log, and
 //! appends them. So a fetch offset means that this broker's disk has everything below it. A round touches only the partitions
 //! that changed (`replicas`). Below the leader's high watermark, a fetch offset acknowledges nothing, so a replica that is
-//! catching up syncs concurrently with its next requests and appends. A partition that has failed, is being truncated or waits
-//! for a slow disk leaves the fetch session and delays no other.
+//! catching up syncs concurrently with its next requests and appends. A partition that has failed, is being truncated, or waits
+//! for a slow or busy disk leaves the fetch session and delays no other.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use jackdaw_broker_core::fetch::session::INITIAL_EPOCH;
 use jackdaw_broker_core::health::TICK;
-use jackdaw_broker_core::health::pace::CatchUpPace;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::extensions::fields::{self, Extended};
@@ -53,9 +52,6 @@ const DISK_PATIENCE: Duration = Duration::from_millis(250);
 const JOB_POLL: Duration = Duration::from_millis(5);
 /// A partition with this many bytes in a response may have been limited by its fetch size.
 const BULK_BYTES: usize = 512 << 10;
-/// After a fetcher has appended this many bytes without waiting for their syncs, it waits once. The syncs that producers wait for
-/// queue after those of a replica that is catching up, so that replica must have little unsynced data.
-const OVERLAP_BYTES: usize = 1 << 20;
 /// The maximum number of concurrent truncations in one fetcher.
 const TRUNCATIONS_MAX: usize = 4;
 
@@ -81,13 +77,9 @@ pub(super) struct Fetcher {
     /// The append jobs that a round has stopped waiting for, by log directory. Each directory has at most one.
     late_jobs: Vec<(DirId, AbortHandle)>,
     truncation_permits: Arc<Semaphore>,
-    /// The bytes that catching-up replicas have appended since the fetcher last waited for their syncs.
-    overlapped_bytes: usize,
     /// The partitions of the next request whose syncs run concurrently with it.
     overlapped: Vec<Arc<Partition>>,
     log_starts: LogStarts,
-    /// The pacing state, only in the fetchers of replicas that are catching up.
-    catch_up: Option<CatchUp>,
     /// When the fetcher last sent a request.
     requested_at: Duration,
     /// Some partition is out of the session and waits for a condition that sends no notification, so the fetcher must poll it.
@@ -109,14 +101,6 @@ pub(super) struct Fetcher {
     downloader: Option<Downloader>,
 }
 
-#[derive(Default)]
-struct CatchUp {
-    pace: CatchUpPace,
-    /// The bytes fetched since the fetcher last paused for slow commits, and how many of them have reduced a replica's lag.
-    bytes: (usize, usize),
-    resumed_at: Duration,
-}
-
 /// The outcome of a request.
 enum FetchOutcome {
     With(FetchResponse),
@@ -132,7 +116,6 @@ impl Fetcher {
             socket_timeout: Duration::from_millis(broker.config().replica_socket_timeout_ms),
             progress: Progress::new(leader),
             downloader: Downloader::new(&broker).filter(|_| assigned.traffic == Traffic::Diskless),
-            catch_up: (assigned.traffic == Traffic::CatchUp).then(CatchUp::default),
             requested_at: Duration::ZERO,
             broker,
             leader,
@@ -144,7 +127,6 @@ impl Fetcher {
             jobs: JoinSet::new(),
             late_jobs: Vec::new(),
             truncation_permits: Arc::new(Semaphore::new(TRUNCATIONS_MAX)),
-            overlapped_bytes: 0,
             overlapped: Vec::new(),
             log_starts: LogStarts::default(),
             has_deferred: false,
@@ -174,7 +156,6 @@ impl Fetcher {
         }
         let now = self.broker.clock.monotonic();
         let wait = self.longest_poll(now);
-        self.yield_to_commits(now);
         if self.pause.until > now {
             return self.rest(Some(self.pause.until - now)).await;
         }
@@ -201,16 +182,6 @@ impl Fetcher {
                 self.report_broken_link(&error);
                 self.pause = self.pause.after_error(self.broker.clock.monotonic(), self.longest_pause(), self.jitter);
             }
-        }
-    }
-
-    /// Pauses a catch-up whose last response has delayed the commits on its disk.
-    fn yield_to_commits(&mut self, now: Duration) {
-        if let Some(CatchUp { pace, bytes, resumed_at }) = self.catch_up.as_mut().filter(|it| it.bytes.0 > 0)
-            && let Some(handle) = self.assigned.dir_handle(self.broker.dir_handles())
-        {
-            let delay = handle.health.pause_for_commits("a catch-up", resumed_at);
-            self.pause.until = self.pause.until.max(now + pace.after_response(std::mem::take(bytes), delay));
         }
     }
 
@@ -273,9 +244,6 @@ impl Fetcher {
             // Start these syncs without waiting. If one fails, the next awaited sync reports the failure.
             sync_replicas(&std::mem::take(&mut self.overlapped), Duration::ZERO).await;
         }
-        if self.overlapped_bytes >= OVERLAP_BYTES {
-            self.overlapped_bytes = 0;
-        }
         self.log_starts.start_if_due(now);
     }
 
@@ -304,7 +272,7 @@ impl Fetcher {
             return None;
         };
         let (followed, is_accepted, is_bulk) = (replica.followed.clone(), replica.is_accepted, replica.is_bulk);
-        let may_overlap = replica.is_catching_up && self.overlapped_bytes < OVERLAP_BYTES && !replica.has_slow_sync;
+        let may_overlap = replica.is_catching_up && !replica.has_slow_sync;
         let is_throttled = is_throttled(&self.broker, &key, replica) && !replica.unthrottled.covers_last_response();
         if !followed.turn.has_come() || replica.recovery.must_wait(&self.broker, &followed.partition, now) {
             self.defer(key);
@@ -336,7 +304,13 @@ impl Fetcher {
                 return None;
             }
         };
-        let start = followed.partition.log().log_start_offset();
+        let log = followed.partition.log();
+        // Only a replica that fetches without waiting for its syncs can be ahead of the disk.
+        if log.is_held_back() && log.durable_offset() < log.log_end_offset() {
+            self.defer(key);
+            return None;
+        }
+        let start = log.log_start_offset();
         if params.log_start_offset < start {
             self.log_starts.request_sync(key, followed.partition.clone());
             // The log is empty. A new leader recognizes that by the reported log start offset, and only a durable one is
@@ -487,7 +461,6 @@ impl Fetcher {
         // Request at most half of the largest accepted response, which may also hold one extra batch and the fields around the
         // records.
         let most = config.replica_fetch_response_max_bytes.min(limits::PEER_RESPONSE_BYTES / 2);
-        let most = self.catch_up.as_ref().map_or(most, |it| most.min(it.pace.max_bytes()));
         let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
         for ((id, partition), params) in ask.partitions {
             topics.entry(id).or_default().push(
@@ -630,7 +603,6 @@ impl Fetcher {
         replica.is_catching_up = matches!(result, RoundResult::Fine { bytes: 1.., lag: 1.. });
         match result {
             RoundResult::Fine { bytes, lag } => {
-                self.overlapped_bytes += if replica.is_catching_up { bytes } else { 0 };
                 if !is_throttled(&self.broker, &key, replica) {
                     replica.unthrottled = NewRecords::default();
                 } else if is_adding(&self.broker.topics.image(), key.0, key.1, self.broker.node_id()) {
@@ -638,10 +610,7 @@ impl Fetcher {
                 } else {
                     self.throttle.spend(replica.unthrottled.excess(&followed.partition, (bytes, lag), now));
                 }
-                let gained = replica.recovery.count(&self.broker, &followed.partition, (bytes, lag), now);
-                if let Some(catch_up) = &mut self.catch_up {
-                    catch_up.bytes = (catch_up.bytes.0 + bytes, catch_up.bytes.1 + gained);
-                }
+                replica.recovery.count(&self.broker, &followed.partition, (bytes, lag), now);
                 (replica.pause, replica.caught_up) = (Pause::default(), lag == 0);
                 (replica.is_accepted, replica.is_bulk) = (true, bytes >= BULK_BYTES);
                 self.progress.note(&followed.partition, lag, now);

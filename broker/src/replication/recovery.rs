@@ -49,23 +49,15 @@ impl Recovery {
             && is_limited(broker, partition)
     }
 
-    /// Accounts for a response of `bytes` that has left the replica `lag` offsets below the high watermark. Returns the bytes
-    /// that count against the recovery rate.
-    pub(super) fn count(
-        &mut self,
-        broker: &Broker,
-        partition: &Partition,
-        (bytes, lag): (usize, i64),
-        now: Duration,
-    ) -> usize {
+    /// Accounts for a response of `bytes` that has left the replica `lag` offsets below the high watermark.
+    pub(super) fn count(&mut self, broker: &Broker, partition: &Partition, (bytes, lag): (usize, i64), now: Duration) {
         if lag == 0 || !is_limited(broker, partition) {
             *self = Recovery::default();
-            return 0;
+            return;
         }
         self.is_known_to_lag = self.new_records.end.is_some();
         let counted = self.new_records.excess(partition, (bytes, lag), now);
         broker.topics.view().recovery_received.spend(counted);
-        counted
     }
 }
 

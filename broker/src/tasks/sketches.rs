@@ -1,11 +1,9 @@
-//! Builds the missing key sketches of sealed segments in the background, one segment at a time and at a bounded rate
-//! for each log directory.
+//! Builds the missing key sketches of sealed segments in the background, one segment at a time for each log directory.
 //!
 //! Each log directory queues the logs that need work, so an idle pass only checks an empty queue.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use jackdaw_broker_core::limits;
@@ -50,26 +48,13 @@ async fn build_queued(dir: &LogDir, stopping: &Arc<AtomicBool>) {
     while let Some(log) = dir.take_unsketched() {
         let stopping = stopping.clone();
         let work = move || {
-            if let Err(error) = log.make_sketches(&mut pace(&stopping)) {
+            if let Err(error) = log.make_sketches(&mut |_| !stopping.load(Ordering::Relaxed)) {
                 // The writers of a full or failing disk report it; a sketch can be built later.
                 tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot build the key sketch");
             }
         };
         // The panic hook has reported a panic; that log is queued again by its next roll.
         let _ = spawn::background(work).await;
-    }
-}
-
-/// Sleeps after every share of bytes, so that the rate stays bounded; `false` when the broker stops.
-fn pace(stopping: &AtomicBool) -> impl FnMut(usize) -> bool {
-    let mut bytes = 0;
-    move |more| {
-        bytes += more;
-        if bytes >= limits::SKETCH_BYTES_PER_SECOND / 16 {
-            bytes = 0;
-            std::thread::sleep(Duration::from_millis(1000 / 16));
-        }
-        !stopping.load(Ordering::Relaxed)
     }
 }
 

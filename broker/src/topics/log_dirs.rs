@@ -1,5 +1,6 @@
 //! Opens the log directories at startup, records those that fail, and checks that they belong together.
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use jackdaw_storage::{
 use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
+use crate::partition::bulk_io::Device;
 use crate::partition::{DirHandle, Workers};
 use crate::spawn::Supervisor;
 
@@ -78,10 +80,20 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>, supervisor: &Arc<Supervi
     }
     let workers = Workers::start(supervisor)?;
     let (mut dir_handles, mut failed, mut mistake) = (Vec::with_capacity(config.log_dirs.len()), Vec::new(), None);
+    let (mut devices, burst_bytes) =
+        (HashMap::new(), config.memory.unflushed_bytes / config.log_dirs.len().max(1) as u64);
     for (path, opened) in open_all(config, clock, &mut cluster_id) {
         match opened {
             Ok(dir) => {
-                dir_handles.push(DirHandle::start(Arc::new(dir), clock.clone(), workers.clone(), supervisor.clone())?);
+                let device =
+                    devices.entry(dir.device()).or_insert_with(|| Device::new(clock.clone(), burst_bytes)).clone();
+                dir_handles.push(DirHandle::start(
+                    Arc::new(dir),
+                    device,
+                    clock.clone(),
+                    workers.clone(),
+                    supervisor.clone(),
+                )?);
             }
             Err(error) if is_mistake(&error) => mistake = mistake.or(Some(error)),
             Err(error) => failed.push((path, error)),

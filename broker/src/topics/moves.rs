@@ -292,7 +292,6 @@ impl Hosting {
     }
 
     fn run_mover(self: Arc<Self>, dir: usize) {
-        let mut resumes_at = self.clock.monotonic();
         while let Some(moves) = self.next_moves(dir) {
             let copied: usize = moves.iter().map(|running| self.step(running)).sum();
             let is_waiting = |running: &Arc<Move>| running.future.lock().is_some() && !self.may_take_over(running);
@@ -302,11 +301,6 @@ impl Hosting {
             self.remove_left(|left| {
                 left.dir == dir && self.clock.monotonic() - left.since >= limits::MOVED_LOG_READABLE
             });
-            if copied > 0 {
-                std::thread::sleep(
-                    self.dirs[dir].health.pause_for_commits("a move between log directories", &mut resumes_at),
-                );
-            }
             self.throttle(copied, moves);
         }
     }

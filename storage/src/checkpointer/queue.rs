@@ -1,8 +1,7 @@
-//! Which logs the checkpointer flushes next, and how fast. Pure.
+//! Which logs the checkpointer flushes next. Pure.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::ops::Range;
-use std::time::Duration;
 
 use crate::journal::{Key, Urgency};
 
@@ -10,25 +9,23 @@ use crate::journal::{Key, Urgency};
 pub(crate) const GROUP_LOGS: usize = 64;
 /// A log with this many bytes is due, and a group ends with them.
 const LOG_BYTES: u64 = 4 << 20;
-/// From this many bytes in all logs on, the oldest are due. At twice as many, the checkpointer is behind.
+/// From this many bytes in all logs on, or half of the backlog's limit, the oldest are due. At twice as many, the checkpointer is behind.
 const TOTAL_BYTES: u64 = 64 << 20;
 /// The bytes of a group while it is behind.
 const BEHIND_BYTES: u64 = 4 * LOG_BYTES;
 /// A log is due this many periods of 2 s after its first change.
 const PERIODS: u32 = 10;
-/// The pause after each file. It is shorter if the pauses for the whole queue would exceed [`ROUND`].
-const PAUSE: Duration = Duration::from_millis(2);
-const ROUND: Duration = Duration::from_secs(8);
 
 /// Logs to flush together.
 #[derive(Debug, Default)]
 pub(crate) struct Group {
-    /// Due for their bytes. They stay in the queue.
+    /// Due for their bytes or a roll. They stay in the queue.
     pub(crate) large: Vec<Key>,
     /// Taken from the queue.
     pub(crate) old: Vec<Key>,
     pub(crate) bytes: u64,
-    pub(crate) pause: Duration,
+    /// Writers wait for the flush, or soon will.
+    pub(crate) is_urgent: bool,
 }
 
 struct Unflushed {
@@ -49,6 +46,8 @@ pub(crate) struct Queue {
     unflushed: HashMap<Key, Unflushed>,
     bytes: u64,
     reports: u64,
+    /// The logs that have rolled, the first one first. A log may be listed again.
+    rolled: VecDeque<Key>,
 }
 
 impl Queue {
@@ -71,18 +70,33 @@ impl Queue {
         is_due
     }
 
+    pub(crate) fn add_roll(&mut self, log: Key) {
+        if self.rolled.back() != Some(&log) {
+            self.rolled.push_back(log);
+        }
+    }
+
     /// The numbers of the logs in the queue. Each log that is added gets the next one.
     pub(crate) fn numbers(&self) -> Range<u64> {
         self.taken..self.taken + self.changed.len() as u64
     }
 
-    /// The next group, if a log is due. The journal needs the logs with numbers below `mark`, with this `urgency`.
-    pub(crate) fn take_group(&mut self, period: u32, mark: u64, urgency: Urgency) -> Option<Group> {
-        let is_behind = urgency == Urgency::High || self.bytes >= 2 * TOTAL_BYTES;
-        let pause = if is_behind { Duration::ZERO } else { PAUSE.min(ROUND / (self.changed.len() as u32).max(1)) };
-        let (mut group, max_bytes) =
-            (Group { pause, ..Group::default() }, if is_behind { BEHIND_BYTES } else { LOG_BYTES });
-        self.take_large(&mut group, max_bytes);
+    /// The next group, if a log is due. The journal needs the logs with numbers below `mark`, with this `urgency`. Writers are held
+    /// back above `limit` bytes.
+    pub(crate) fn take_group(&mut self, period: u32, (mark, urgency): (u64, Urgency), limit: u64) -> Option<Group> {
+        let total_bytes = TOTAL_BYTES.min(limit / 2);
+        let max_bytes =
+            if urgency == Urgency::High || self.bytes >= 2 * total_bytes { BEHIND_BYTES } else { LOG_BYTES };
+        let mut group = Group { is_urgent: urgency == Urgency::High || self.bytes >= limit / 2, ..Group::default() };
+        self.take_large(&mut group, max_bytes, self.bytes >= total_bytes);
+        let max_rolled = group.bytes + max_bytes;
+        while group.large.len() < GROUP_LOGS * 3 / 4 && group.bytes < max_rolled {
+            let Some(log) = self.rolled.pop_front() else { break };
+            if !group.large.contains(&log) {
+                group.bytes += self.take_bytes(&log);
+                group.large.push(log);
+            }
+        }
         // With a limit of their own, so that bulk writes cannot starve them.
         let max_bytes = group.bytes + max_bytes;
         while group.large.len() + group.old.len() < GROUP_LOGS && group.bytes < max_bytes {
@@ -103,11 +117,11 @@ impl Queue {
     }
 
     /// Fills at most half of the group.
-    fn take_large(&mut self, group: &mut Group, max_bytes: u64) {
-        let due = self.unflushed.iter().filter(|(_, it)| it.bytes >= LOG_BYTES || self.bytes >= TOTAL_BYTES);
-        let mut due = Vec::from_iter(due.map(|(log, it)| (it.bytes < LOG_BYTES, it.order, log)));
+    fn take_large(&mut self, group: &mut Group, max_bytes: u64, are_all_due: bool) {
+        let due = self.unflushed.iter().filter(|(_, it)| it.bytes >= LOG_BYTES || are_all_due);
+        let mut due = Vec::from_iter(due.map(|(log, it)| (it.order, log)));
         due.sort_unstable();
-        for log in Vec::from_iter(due.into_iter().take(GROUP_LOGS / 2).map(|(_, _, log)| log.clone())) {
+        for log in Vec::from_iter(due.into_iter().take(GROUP_LOGS / 2).map(|(_, log)| log.clone())) {
             if group.bytes >= max_bytes {
                 break;
             }

@@ -33,6 +33,7 @@ impl From<StorageError> for WriteError {
 /// A segment being written.
 pub(crate) struct Output {
     disk: Arc<Disk>,
+    topic: Arc<str>,
     /// Names the files: the first of the segments that are replaced.
     first: Arc<Segment>,
     /// `None` before the first change.
@@ -67,7 +68,7 @@ pub(crate) fn cleaned_path(segment: &Segment, suffix: &str) -> PathBuf {
 impl Output {
     /// A segment that will take the place of `first` and maybe others.
     pub(crate) fn new(
-        disk: &Arc<Disk>,
+        (disk, topic): (&Arc<Disk>, &Arc<str>),
         first: &Arc<Segment>,
         interval: u32,
         buffer: Vec<u8>,
@@ -75,6 +76,7 @@ impl Output {
     ) -> Output {
         Output {
             disk: Arc::clone(disk),
+            topic: Arc::clone(topic),
             first: Arc::clone(first),
             file: None,
             claim: Claim::default(),
@@ -109,7 +111,8 @@ impl Output {
         if self.is_started() {
             return Ok(());
         }
-        let mut file = Sink::new(&self.disk, self.disk.open_data(&cleaned_path(&self.first, "log"), true)?);
+        let mut file =
+            Sink::new(&self.disk, &self.topic, self.disk.open_data(&cleaned_path(&self.first, "log"), true)?);
         let mut position = 0;
         while position < self.size {
             let wanted = (self.size - position).min(self.buffer_max.max(4096) as u64) as usize;

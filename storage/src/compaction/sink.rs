@@ -1,28 +1,27 @@
-//! The data file of a new segment, which a compaction writes and syncs in steps.
+//! The data file of a new segment, which a compaction writes back as it grows.
 
 use std::io::IoSlice;
 use std::sync::Arc;
 
-use crate::disk::{DataFile, Disk};
+use crate::disk::{DataFile, Disk, Work, Writeback};
 use crate::error::StorageError;
 
-/// The file is synced whenever this many bytes are unsynced, so that producers' syncs do not queue behind many dirty pages.
-const UNSYNCED_MAX: u64 = 32 << 20;
+/// The pages are written back, and perhaps dropped, in steps of this size.
+const STEP: u64 = 4 << 20;
 
 /// A new file that grows at its end. It must not be used after an error.
 pub(crate) struct Sink {
     disk: Arc<Disk>,
+    topic: Arc<str>,
     file: DataFile,
     /// The bytes written.
     len: u64,
-    /// The bytes known to be on the disk.
-    synced: u64,
 }
 
 impl Sink {
     /// Takes over an empty file.
-    pub(crate) fn new(disk: &Arc<Disk>, file: DataFile) -> Sink {
-        Sink { disk: Arc::clone(disk), file, len: 0, synced: 0 }
+    pub(crate) fn new(disk: &Arc<Disk>, topic: &Arc<str>, file: DataFile) -> Sink {
+        Sink { disk: Arc::clone(disk), topic: Arc::clone(topic), file, len: 0 }
     }
 
     /// Writes `buffer` and clears it. `is_cold`: the pages are not expected to be read soon.
@@ -30,8 +29,8 @@ impl Sink {
         self.file.write_all_at(&self.disk, &mut [IoSlice::new(buffer)], self.len)?;
         self.len += buffer.len() as u64;
         buffer.clear();
-        if self.len - self.synced >= UNSYNCED_MAX {
-            self.sync(is_cold)?;
+        if self.file.unwritten_bytes() >= STEP {
+            self.write_back(is_cold);
         }
         Ok(())
     }
@@ -45,15 +44,15 @@ impl Sink {
     ) -> Result<(), StorageError> {
         self.append(buffer, is_cold)?;
         self.file.take_time_of(last_source);
-        self.sync(is_cold)
+        self.write_back(is_cold);
+        self.file.sync(&self.disk)
     }
 
-    fn sync(&mut self, is_cold: bool) -> Result<(), StorageError> {
-        self.file.sync(&self.disk)?;
+    fn write_back(&self, is_cold: bool) {
+        let bytes = self.file.unwritten_bytes();
+        Writeback::new(&self.disk, Work::Compaction).add(&self.topic, &self.file);
         if is_cold {
-            self.file.forget_pages(self.synced, self.len - self.synced);
+            self.file.forget_pages(self.len - bytes, bytes);
         }
-        self.synced = self.len;
-        Ok(())
     }
 }

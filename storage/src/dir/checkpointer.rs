@@ -9,9 +9,10 @@ use std::sync::atomic::Ordering;
 use super::LogDir;
 use super::flush::{flush_group, flush_in_groups, unless_gone};
 use crate::checkpointer::{Group, Progress};
+use crate::disk::Work;
 use crate::error::StorageError;
 use crate::journal::{Key, Urgency};
-use crate::log::{Log, Scope};
+use crate::log::Log;
 
 /// The offset checkpoint files are written after this many flushed bytes.
 const CHECKPOINT_BYTES: u64 = 128 << 20;
@@ -39,8 +40,9 @@ impl LogDir {
             let period = shared.disk.period.load(Ordering::Relaxed);
             // A failure to reuse a journal file must not stop the flushes.
             let tended = self.reuse_journal(progress, period);
-            let (mark, urgency) = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
-            let Some(group) = queue.lock().take_group(period, mark, urgency) else { break tended };
+            let journal = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
+            let limit = shared.checkpointer.backlog_limit(&shared.disk);
+            let Some(group) = queue.lock().take_group(period, journal, limit) else { break tended };
             self.flush_due(progress, &group)?;
         };
         progress.advance_snapshots();
@@ -62,7 +64,10 @@ impl LogDir {
             }
         }
         progress.journal_mark = None;
-        if journal.needs_tending() || has_closed_file { self.tend_journal() } else { Ok(()) }
+        if journal.needs_tending() || has_closed_file {
+            self.tend_journal()?;
+        }
+        journal.erase_unused(&self.shared.disk)
     }
 
     fn flush_due(&self, progress: &mut Progress, group: &Group) -> Result<(), StorageError> {
@@ -73,15 +78,8 @@ impl LogDir {
             let pending = progress.snapshots.entry(log.key()).or_insert_with(|| (Arc::clone(log), Default::default()));
             pending.1.capture(&pending.0);
         }
-        let frames = shared.journal.frames();
-        let has_producers = std::mem::replace(&mut progress.frames, frames) != frames;
-        let pause = || {
-            if has_producers && !group.pause.is_zero() {
-                std::thread::sleep(group.pause);
-            }
-        };
-        let mut flushed = Ok(());
-        for (at, result) in flush_group(&logs, Scope::Written, &pause) {
+        let (work, mut flushed) = (if group.is_urgent { Work::Flush } else { Work::Checkpoint }, Ok(()));
+        for (at, result) in flush_group(&shared.disk, &logs, work) {
             if let Err(error) = unless_gone(result)
                 && logs[at].quarantine().is_none()
             {
@@ -108,14 +106,19 @@ impl LogDir {
 
     /// If too many descriptors are open, closes the synced files. If that is not enough, flushes the logs with unsynced files.
     pub(super) fn close_excess_files(&self) {
-        let files = &self.shared.disk.files;
+        let (disk, files) = (&*self.shared.disk, &self.shared.disk.files);
+        if disk.lacks_descriptors.swap(false, Ordering::Relaxed) {
+            // Something else has taken the descriptors, and a flush would need more. A disk failure is reported where it is detected.
+            self.logs().iter().for_each(|log| drop(log.sync_open_files()));
+            files.evict_where(|_| true);
+        }
         if files.is_over() {
             files.shrink();
         }
         if !files.is_over() {
             return;
         }
-        let dirty: Vec<_> = self.logs().into_iter().filter(|log| log.has_dirty_file()).collect();
+        let dirty: Vec<_> = self.logs().into_iter().filter(|log| log.dirty_file().is_some()).collect();
         if !self.has_warned_of_files.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 dir = %self.path().display(), unsynced_logs = dirty.len(),
@@ -124,7 +127,7 @@ impl LogDir {
             );
         }
         // A disk failure is reported where it is detected, and the logs stay in the flush queue.
-        drop(flush_in_groups(&dirty));
+        drop(flush_in_groups(disk, &dirty, Work::Flush));
         files.shrink();
     }
 }

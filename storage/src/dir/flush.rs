@@ -1,14 +1,14 @@
 //! Flushes of many logs: in groups while the broker serves, and with `syncfs` for startup, shutdown and bulk changes.
 //!
-//! A group starts the writeback of all its files before it syncs any, so that they share one commit of the file system. Unlike
-//! `syncfs`, it never waits for the files of other logs.
+//! A group writes back all its files before it syncs any, so that they share one commit of the file system, and it takes its flush
+//! locks only for the syncs. Unlike `syncfs`, it never waits for the files of other logs.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use super::parallel::in_parallel;
 use crate::checkpointer::GROUP_LOGS;
-use crate::disk::Disk;
+use crate::disk::{Disk, Work, Writeback};
 use crate::error::StorageError;
 use crate::log::{EpochFile, FlushJob, Log, Scope};
 
@@ -30,34 +30,61 @@ pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), Stor
     }
 }
 
-pub(super) fn flush_in_groups(logs: &[Arc<Log>]) -> Flushed {
-    if let [log] = logs {
-        return vec![(0, log.flush())];
-    }
+pub(super) fn flush_in_groups(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
     let groups = logs.chunks(GROUP_LOGS).enumerate().flat_map(|(number, group)| {
-        flush_group(group, Scope::All, &|| {}).into_iter().map(move |(at, result)| (number * GROUP_LOGS + at, result))
+        // The flush meets the errors again.
+        write_back(disk, group, work);
+        flush_written(group).into_iter().map(move |(at, result)| (number * GROUP_LOGS + at, result))
     });
     groups.collect()
 }
 
-/// Flushes a group, with a `pause` after it has started the writeback of each file.
-pub(super) fn flush_group(logs: &[Arc<Log>], scope: Scope, pause: &dyn Fn()) -> Flushed {
-    let (mut started, mut results) = (Vec::new(), Vec::new());
-    for (at, log) in logs.iter().enumerate() {
-        match log.start_writeback(pause) {
-            Ok(()) => started.push((at, &**log)),
-            Err(error) => results.push((at, Err(error))),
+/// Writes back the files of a group, and returns the logs for which that failed. A sync also writes what was appended meanwhile, so
+/// this follows the writers until little is left. They cannot outrun it, because they are [held back](Log::is_held_back).
+pub(super) fn write_back(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
+    let mut writeback = Writeback::new(disk, work);
+    let failures =
+        logs.iter().enumerate().filter_map(|(at, log)| Some((at, Err(log.write_back(&mut writeback).err()?))));
+    let (failures, mut followed) = (failures.collect(), 0);
+    writeback.finish();
+    while let Some(pacer) = disk.pacer().filter(|_| disk.failure().is_none()) {
+        let left: u64 = logs.iter().map(|log| log.unwritten_bytes()).sum();
+        followed += left;
+        // The second limit is for the few writers that do not wait, such as coordinators.
+        if left <= pacer.window() / 2 || followed > 2 * pacer.burst_bytes() {
+            break;
         }
+        logs.iter().for_each(|log| _ = log.dirty_file().inspect(|file| writeback.add(log.topic(), file)));
+        writeback.finish();
     }
-    results.extend(flush_with(started, scope, |staged| {
+    failures
+}
+
+/// Flushes a group after its [`write_back`].
+pub(super) fn flush_written(logs: &[Arc<Log>]) -> Flushed {
+    match logs {
+        [log] => vec![(0, log.flush())],
+        _ => sync_group(logs.iter().map(|log| &**log).enumerate().collect(), Scope::All),
+    }
+}
+
+/// Flushes a group in the background, without the records that are buffered meanwhile.
+pub(super) fn flush_group(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
+    let mut results = write_back(disk, logs, work);
+    let written = logs.iter().map(|log| &**log).enumerate().filter(|(at, _)| results.iter().all(|it| it.0 != *at));
+    results.extend(sync_group(written.collect(), Scope::Written));
+    results
+}
+
+fn sync_group(logs: Vec<(usize, &Log)>, scope: Scope) -> Flushed {
+    flush_with(logs, scope, |staged| {
         let jobs = Vec::from_iter(staged.iter().map(|(_, job, _)| job));
         jobs.iter().for_each(|job| job.start_writeback_of_epochs());
         let sync = |range: Range<usize>| jobs[range].iter().try_for_each(|job| job.sync_staged());
         in_parallel(SYNCS_AT_ONCE, jobs.len(), SYNC_TOGETHER_MIN, sync).into_iter().collect::<Result<(), _>>()?;
         commit_epochs(staged)?;
         FlushJob::sync_names(&jobs)
-    }));
-    results
+    })
 }
 
 /// Flushes the logs, with one sync of the file system if there are many.
@@ -71,7 +98,7 @@ pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
 /// Flushes the logs with one `syncfs`, or in groups if this kernel's `syncfs` does not report errors.
 pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     if !disk.syncs_together(logs.len(), 0) {
-        return flush_in_groups(logs);
+        return flush_in_groups(disk, logs, Work::Flush);
     }
     flush_with(logs.iter().map(|log| &**log).enumerate().collect(), Scope::All, |staged| {
         disk.sync_file_system()?;

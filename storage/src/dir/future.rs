@@ -21,6 +21,7 @@ use uuid::Uuid;
 
 use super::LogDir;
 use crate::discard::Reason;
+use crate::disk::Work;
 use crate::error::{OpenError, StorageError};
 use crate::log::{Directory, Log};
 use crate::names::{NAME_MAX, partition_of};
@@ -139,8 +140,9 @@ impl FutureLog {
         if self.source.truncations() != self.truncations {
             return Err(self.source.truncated_error());
         }
+        self.source.load(self.end_offset(), max_bytes, Work::Move);
         let copied = self.log.copy_from(&self.source, max_bytes)?;
-        self.log.sync_if_many_ended()?;
+        self.log.write_back_copy()?;
         Ok(copied)
     }
 

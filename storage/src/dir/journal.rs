@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::LogDir;
-use super::flush::{flush_in_groups, unless_gone};
+use super::flush::{flush_in_groups, flush_written, unless_gone, write_back};
 use super::shared::Shared;
+use crate::disk::Work;
 use crate::error::StorageError;
-use crate::journal::{Frame, Key, is_worth_journaling};
+use crate::journal::{Choice, Frame, Key, select};
 use crate::log::{Log, Tail};
 use crate::segment::BufferBudget;
 
@@ -20,6 +21,12 @@ pub struct Journaled {
     /// The indexes of the logs that need a flush instead: they have many unsynced bytes or were truncated, the journal is full or
     /// missing, or too many descriptors are open.
     pub left: Vec<usize>,
+    /// The indexes of the logs that must wait for the next call, because their topics have more bytes than the device's window.
+    pub postponed: Vec<usize>,
+    /// Whether a topic with few bytes was journaled.
+    pub has_light_topic: bool,
+    /// The journaled bytes of the other topics.
+    pub bulk_bytes: u64,
 }
 
 impl LogDir {
@@ -33,26 +40,38 @@ impl LogDir {
         // Computed lazily, because `frame_capacity` requests the creation of the journal's files.
         let capacity = LazyCell::new(|| journal.frame_capacity());
         let period = disk.period.load(Ordering::Relaxed);
-        let is_busy = journal.load.is_busy(period);
-        let (mut len, mut waiting) = (0, 0);
+        let mut found = Vec::with_capacity(logs.len());
         for (at, log) in logs.iter().enumerate() {
-            // Too many files are open. Flushing the log frees its descriptor, and throttles the producers that keep files open.
-            if disk.files.is_over() && log.has_dirty_file() {
-                journaled.left.push(at);
+            // If too many files are open, a flush frees the log's descriptor, and throttles the producers that keep files open.
+            let frees_file = disk.files.is_over() && log.dirty_file().is_some();
+            match if frees_file { None } else { log.tail() } {
+                Some(tail) => found.push((at, tail)),
+                None => journaled.left.push(at),
+            }
+        }
+        let (is_busy, budget) = (journal.load.is_busy(period), disk.pacer().map_or(u64::MAX, |pacer| pacer.window()));
+        let choices = select(&Vec::from_iter(found.iter().map(|(_, tail)| tail.candidate())), is_busy, budget);
+        let (mut len, mut waiting) = (0, 0);
+        for ((at, tail), choice) in found.into_iter().zip(choices) {
+            if choice == Choice::Postpone {
+                tail.postpone();
+                journaled.postponed.push(at);
                 continue;
             }
-            let tail = log.tail().inspect(|tail| waiting += u64::from(tail.len()));
-            match tail.filter(|tail| is_worth_journaling(tail.size(), is_busy)) {
-                Some(tail) if tail.len() == 0 => journaled.done.push((at, tail.finish())),
-                Some(tail) if tail.entries_len() <= *capacity => {
-                    let entries_len = tail.entries_len();
-                    if len + entries_len > *capacity {
-                        self.commit_frame(std::mem::take(&mut tails), std::mem::take(&mut len), &mut journaled);
-                    }
-                    len += entries_len;
-                    tails.push((at, tail));
+            let (bytes, entries_len) = (u64::from(tail.len()), tail.entries_len());
+            waiting += bytes;
+            if choice == Choice::Flush || (bytes > 0 && entries_len > *capacity) || tail.check_place().is_err() {
+                journaled.left.push(at);
+            } else if bytes == 0 {
+                journaled.done.push((at, Ok(tail.finish())));
+            } else {
+                if len + entries_len > *capacity {
+                    self.commit_frame(std::mem::take(&mut tails), std::mem::take(&mut len), &mut journaled);
                 }
-                _ => journaled.left.push(at),
+                len += entries_len;
+                journaled.has_light_topic |= choice == Choice::Light;
+                journaled.bulk_bytes += if choice == Choice::Bulk { bytes } else { 0 };
+                tails.push((at, tail));
             }
         }
         journal.load.add(waiting, period);
@@ -75,7 +94,7 @@ impl LogDir {
         let committed = self.shared.journal.commit(&self.shared.disk, frame, logs);
         for (at, tail) in tails {
             match &committed {
-                Ok(true) => journaled.done.push((at, tail.finish())),
+                Ok(true) => journaled.done.push((at, Ok(tail.finish()))),
                 Ok(false) => journaled.left.push(at),
                 Err(error) => journaled.done.push((at, Err(error.clone()))),
             }
@@ -84,7 +103,18 @@ impl LogDir {
 
     /// Like [`LogDir::flush_many`], but never waits for the files of other logs.
     pub fn flush_in_groups(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
-        flush_in_groups(logs)
+        flush_in_groups(&self.shared.disk, logs, Work::Flush)
+    }
+
+    /// The first step of [`LogDir::flush_in_groups`] for one group of at most 64 logs, which waits for its turns at the device.
+    pub fn write_back(&self, logs: &[Arc<Log>]) {
+        // The flush meets the errors again.
+        write_back(&self.shared.disk, logs, Work::Flush);
+    }
+
+    /// The second step, which waits only for the disk.
+    pub fn flush_written(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
+        flush_written(logs)
     }
 
     /// The number of the journal's syncs so far.
@@ -128,6 +158,6 @@ impl Shared {
         let unflushed = |(key, end): &(Key, i64)| all.get(key).filter(|log| log.flushed_offset() < *end).cloned();
         let logs = Vec::from_iter(logs.iter().filter_map(unflushed));
         drop(all);
-        flush_in_groups(&logs).into_iter().try_for_each(|(_, result)| unless_gone(result))
+        flush_in_groups(&self.disk, &logs, Work::Flush).into_iter().try_for_each(|(_, result)| unless_gone(result))
     }
 }

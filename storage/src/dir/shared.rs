@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::cleaned::Cleaned;
 use super::corruption::FoundDamage;
-use super::flush::{SYNC_TOGETHER_MIN, SYNCS_AT_ONCE, flush_many};
+use super::flush::{SYNC_TOGETHER_MIN, SYNCS_AT_ONCE, flush_many, write_back};
 use super::parallel::in_parallel;
 use super::recovery_point::lower_in_place;
 use super::retention_schedule::RetentionSchedule;
@@ -20,8 +20,7 @@ use crate::checkpoint::{
 use crate::checkpointer::Checkpointer;
 use crate::config::LogConfig;
 use crate::discard::{Entry, Reason, Records, Store};
-use crate::disk::Disk;
-use crate::disk::What;
+use crate::disk::{Disk, What, Work};
 use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::journal::{Journal, Key};
@@ -181,6 +180,7 @@ impl Shared {
 
     pub(super) fn detach(&self, logs: &[Arc<Log>], reason: Reason) -> Result<(), StorageError> {
         if reason == Reason::SoftDeleted {
+            self.write_back_before_flush(logs);
             // Flush first, because an undeletion does not check every batch. Errors are ignored: a full or failed directory keeps
             // no soft-deleted logs.
             drop(flush_many(&self.disk, logs));
@@ -214,7 +214,21 @@ impl Shared {
         if let Err(error) = self.leave_journal(&keys, i64::MAX) {
             tracing::debug!(dir = %self.disk.root().display(), %error, "cannot void the journal entries of removed logs");
         }
+        if self.journal.request_erasure() {
+            self.checkpointer.wake();
+        }
         forgotten
+    }
+
+    /// Paces what [`flush_many`] would write at once. For many logs, that is everything in the directory.
+    fn write_back_before_flush(&self, logs: &[Arc<Log>]) {
+        if self.disk.pacer().is_some() {
+            let mut all = logs.to_vec();
+            if self.disk.syncs_together(logs.len(), SYNC_TOGETHER_MIN) {
+                all.extend(self.logs.lock().values().filter(|log| log.unwritten_bytes() > 0).cloned());
+            }
+            write_back(&self.disk, &all, Work::Flush);
+        }
     }
 
     /// Writes the `discarded.properties` files of many soft-deleted logs with one `syncfs`. Returns an empty list if each log
@@ -339,7 +353,19 @@ impl Directory for Shared {
     }
 
     fn count_unflushed(&self, log: &Log, bytes: u32) {
-        self.checkpointer.add_bytes(log.key(), bytes);
+        self.checkpointer.add_bytes(&self.disk, log.key(), bytes.into());
+    }
+
+    fn count_flushed(&self, log: &Log, bytes: u64) {
+        self.checkpointer.remove_bytes(&self.disk, log.topic(), bytes);
+    }
+
+    fn count_roll(&self, log: &Log) {
+        self.checkpointer.add_roll(log.key());
+    }
+
+    fn is_held_back(&self, log: &Log) -> bool {
+        self.checkpointer.is_held_back(log.topic())
     }
 
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError) {

@@ -472,7 +472,7 @@ pub(super) fn remove_unlisted(disk: &Disk, path: &Path) {
 fn erase(disk: &Disk, path: &Path) -> Result<(), StorageError> {
     let deleted = disk.root().join(temporary_name());
     if disk.exists(path)? && disk.set_dir_deleted(path, &deleted)? {
-        disk.remove_dir_all(&deleted)?;
+        disk.remove_deleted_dir(&deleted, is_short_of_space(disk).unwrap_or(true))?;
     }
     Ok(())
 }

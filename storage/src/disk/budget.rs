@@ -50,6 +50,13 @@ pub(crate) struct Budget<T> {
     ring: Mutex<VecDeque<Weak<Slot<T>>>>,
     /// Length of the ring, readable without its lock.
     len: AtomicUsize,
+    /// The resources that are held outside the ring.
+    leases: Arc<()>,
+}
+
+/// Counts one resource that its holder releases by itself, until it is dropped.
+pub(crate) struct Lease {
+    _count: Arc<()>,
 }
 
 /// The most slots that one admission scans. If most are pinned, the budget is exceeded until a caller of [`Budget::is_over`]
@@ -58,7 +65,21 @@ const SWEEP_MAX: usize = 64;
 
 impl<T> Budget<T> {
     pub(crate) fn new(limit: usize) -> Budget<T> {
-        Budget { limit: limit.max(1), ring: Mutex::new(VecDeque::new()), len: AtomicUsize::new(0) }
+        Budget {
+            limit: limit.max(1),
+            ring: Mutex::new(VecDeque::new()),
+            len: AtomicUsize::new(0),
+            leases: Arc::default(),
+        }
+    }
+
+    /// `None` if leases would take more than half of the budget.
+    pub(crate) fn lease(&self) -> Option<Lease> {
+        (self.leased() < self.limit / 2).then(|| Lease { _count: Arc::clone(&self.leases) })
+    }
+
+    fn leased(&self) -> usize {
+        Arc::strong_count(&self.leases) - 1
     }
 
     /// Puts `value` in the slot, unless another thread was faster. Returns the slot's value.
@@ -76,7 +97,7 @@ impl<T> Budget<T> {
 
     /// Whether more is held than allowed, because too much of it is pinned.
     pub(crate) fn is_over(&self) -> bool {
-        self.len.load(Ordering::Relaxed) > self.limit
+        self.len.load(Ordering::Relaxed) + self.leased() > self.limit
     }
 
     /// Evicts down to the limit after slots were unpinned.
@@ -122,7 +143,7 @@ impl<T> Budget<T> {
 
     fn sweep(&self, ring: &mut VecDeque<Weak<Slot<T>>>, steps: usize) {
         for _ in 0..steps {
-            if ring.len() <= self.limit {
+            if ring.len() + self.leased() <= self.limit {
                 break;
             }
             let Some(weak) = ring.pop_front() else { break };

@@ -6,11 +6,12 @@ use std::ops::Range;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::fs::{AtFlags, StatxFlags};
 use rustix::io::Errno;
 
+use super::pacing::{Pacer, Work, advice_steps};
 use super::{Disk, FileSystem, InFlight, Operation};
 use crate::error::StorageError;
 
@@ -18,6 +19,20 @@ use crate::error::StorageError;
 pub(crate) trait Overlay: Send + Sync {
     /// Copies what it has of the bytes at `position`, and returns the part of `target` that it filled.
     fn copy_to(&self, target: &mut [u8], position: u64) -> Option<Range<usize>>;
+}
+
+/// Writes up to this size are never divided.
+const UNDIVIDED_WRITE: usize = 128 << 10;
+
+/// How a file that is read from front to back loads its pages.
+struct PacedReads {
+    pacer: Arc<dyn Pacer>,
+    work: Work,
+    topic: Arc<str>,
+    /// The size of the file.
+    end: u64,
+    /// The end of the last piece that was loaded.
+    loaded: AtomicU64,
 }
 
 /// An open file and its name. Closed when dropped.
@@ -28,11 +43,24 @@ pub(crate) struct DataFile {
     /// Its directory's operations in flight, which include its reads.
     operations: Arc<InFlight>,
     overlay: Option<Arc<dyn Overlay>>,
+    paced: Option<Box<PacedReads>>,
+    /// The start and the end of [`DataFile::unwritten`].
+    unwritten: [AtomicU64; 2],
 }
 
 impl DataFile {
     pub(super) fn new(file: File, path: &Path, system: Arc<dyn FileSystem>, operations: Arc<InFlight>) -> DataFile {
-        DataFile { file, path: Arc::from(path), system, operations, overlay: None }
+        let unwritten = [u64::MAX, 0].map(AtomicU64::new);
+        DataFile { file, path: Arc::from(path), system, operations, overlay: None, paced: None, unwritten }
+    }
+
+    /// The same file, which reads its first `end` bytes from the disk only with permits. For reads from front to back.
+    pub(crate) fn paced(self, disk: &Disk, (work, topic): (Work, &Arc<str>), end: u64) -> DataFile {
+        let Some(pacer) = disk.pacer().cloned() else { return self };
+        // The kernel's readahead would bypass the permits.
+        let _ = rustix::fs::fadvise(&self.file, 0, None, rustix::fs::Advice::Random);
+        let paced = PacedReads { pacer, work, topic: Arc::clone(topic), end, loaded: AtomicU64::new(0) };
+        DataFile { paced: Some(Box::new(paced)), ..self }
     }
 
     /// The same file, whose [`DataFile::read_at`] includes the bytes of `overlay`.
@@ -60,7 +88,51 @@ impl DataFile {
         parts: &mut [IoSlice<'_>],
         position: u64,
     ) -> Result<(), StorageError> {
-        disk.change(Operation::Write, &self.path, || write_all(&*self.system, &self.file, &self.path, parts, position))
+        let len: usize = parts.iter().map(|part| part.len()).sum();
+        self.note_write(position..position + len as u64);
+        // The kernel caches a write in folios of up to its size, and writes back whole folios. They must fit the window.
+        let pacer = disk.pacer().filter(|_| len > UNDIVIDED_WRITE);
+        let most = pacer.map(|pacer| 1 << pacer.window().ilog2()).filter(|most| *most < len as u64);
+        disk.change(Operation::Write, &self.path, || match most {
+            None => write_all(&*self.system, &self.file, &self.path, parts, position),
+            Some(most) => self.write_divided(parts, position, most),
+        })
+    }
+
+    /// Writes up to each multiple of `step` separately.
+    fn write_divided(&self, mut parts: &mut [IoSlice<'_>], mut position: u64, step: u64) -> io::Result<()> {
+        while !parts.is_empty() {
+            let wanted = (step - position % step) as usize;
+            let mut left = wanted;
+            let mut front = Vec::from_iter(parts.iter().map_while(|part| {
+                let taken = (left > 0).then(|| IoSlice::new(&part[..part.len().min(left)]))?;
+                left -= taken.len();
+                Some(taken)
+            }));
+            write_all(&*self.system, &self.file, &self.path, &mut front, position)?;
+            IoSlice::advance_slices(&mut parts, wanted - left);
+            position += (wanted - left) as u64;
+        }
+        Ok(())
+    }
+
+    /// The bytes that were written through this descriptor, and whose writeback has not started. An estimate, only for pacing.
+    pub(crate) fn unwritten(&self) -> Range<u64> {
+        let [start, end] = self.unwritten.each_ref().map(|position| position.load(Ordering::Relaxed));
+        start..end
+    }
+
+    pub(crate) fn unwritten_bytes(&self) -> u64 {
+        let Range { start, end } = self.unwritten();
+        end.saturating_sub(start)
+    }
+
+    pub(super) fn note_write(&self, range: Range<u64>) {
+        let [start, end] = &self.unwritten;
+        if range.start < start.load(Ordering::Relaxed) {
+            start.store(range.start, Ordering::Relaxed);
+        }
+        end.store(range.end, Ordering::Relaxed);
     }
 
     /// Reserves blocks for `len` bytes at `position`, the end of the file, whose length stays. Returns whether that space is
@@ -103,6 +175,9 @@ impl DataFile {
     }
 
     fn read_file_at(&self, buffer: &mut [u8], position: u64) -> Result<usize, StorageError> {
+        if let Some(paced) = &self.paced {
+            self.load(paced, position..position + buffer.len() as u64);
+        }
         let _running = self.operations.begin();
         let mut filled = 0;
         while filled < buffer.len() {
@@ -113,6 +188,25 @@ impl DataFile {
             }
         }
         Ok(filled)
+    }
+
+    /// Loads whole pieces until the page cache has `range`, unless it has the start already. The read reports any error.
+    fn load(&self, paced: &PacedReads, range: Range<u64>) {
+        let (mut from, until) = (range.start.max(paced.loaded.load(Ordering::Relaxed)), range.end.min(paced.end));
+        if from >= until || self.is_cached(from) {
+            return;
+        }
+        while from < until {
+            let permit = paced.pacer.request(paced.work, &paced.topic, paced.end - from);
+            let piece = from..from + permit.wait();
+            let _running = self.operations.begin();
+            for (start, len) in advice_steps(piece.clone()) {
+                let _ = rustix::fs::fadvise(&self.file, start, len.try_into().ok(), rustix::fs::Advice::WillNeed);
+            }
+            let _ = self.system.read_at(&self.file, &self.path, &mut [0], piece.end - 1);
+            from = piece.end;
+        }
+        paced.loaded.store(from, Ordering::Relaxed);
     }
 
     /// Whether the byte at `position` is in the page cache; `true` if the kernel does not report it.
@@ -151,14 +245,16 @@ impl DataFile {
         }
     }
 
-    /// Starts to write the dirty pages, without waiting for them. A later sync reports their errors.
-    pub(crate) fn start_writeback(&self) {
+    /// Starts to write the dirty pages of `range`, without waiting for them. A later sync reports their errors.
+    pub(super) fn start_writeback(&self, range: Range<u64>) {
         let _running = self.operations.begin();
-        super::map::start_writeback(&self.file);
+        self.unwritten[0].fetch_max(range.end, Ordering::Relaxed);
+        self.system.start_writeback(&self.file, &self.path, range);
     }
 
     /// `fdatasync`: bytes and length are on the disk when it returns.
     pub(crate) fn sync(&self, disk: &Disk) -> Result<(), StorageError> {
+        self.unwritten[0].fetch_max(self.unwritten().end, Ordering::Relaxed);
         disk.change(Operation::Sync, &self.path, || self.system.sync(&self.file, &self.path))
     }
 

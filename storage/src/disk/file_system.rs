@@ -5,13 +5,14 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
-use super::{Operation, kernel};
+use super::{Operation, kernel, map};
 
 /// How a file is opened for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +76,20 @@ pub trait FileSystem: Send + Sync {
     /// `fdatasync`: bytes and length.
     fn sync(&self, file: &File, _path: &Path) -> io::Result<()> {
         file.sync_data()
+    }
+
+    /// Starts to write the dirty pages of a range. A later sync reports their errors.
+    fn start_writeback(&self, file: &File, _path: &Path, range: Range<u64>) {
+        let _ = map::write_back(file, range, false);
+    }
+
+    /// Waits until the pages of a range are written. A later sync of `file` does not report an error that this call has reported.
+    fn await_writeback(&self, file: &File, _path: &Path, range: Range<u64>) -> io::Result<()> {
+        const UNSUPPORTED: [Errno; 5] = [Errno::NOSYS, Errno::PERM, Errno::INVAL, Errno::NOTSUP, Errno::SPIPE];
+        match map::write_back(file, range, true) {
+            Err(error) if Errno::from_io_error(&error).is_some_and(|errno| UNSUPPORTED.contains(&errno)) => Ok(()),
+            done => done,
+        }
     }
 
     /// Syncs the names in a directory.

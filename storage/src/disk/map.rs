@@ -1,6 +1,6 @@
 //! The only unsafe code of the crate: read-only memory maps of segment and index files, and the SIGBUS handler that keeps an
 //! unreadable page from ending the process. `faults` has the rules for readers. [`trim_heap`] and [`set_mmap_threshold`] unmap
-//! the free pages of the heap, and [`start_writeback`] writes the dirty ones of a file.
+//! the free pages of the heap, and [`write_back`] writes the dirty ones of a file.
 
 pub(super) mod faults;
 pub(super) mod list;
@@ -50,11 +50,15 @@ pub fn set_mmap_threshold(bytes: u32) {
     }
 }
 
-/// Starts to write the dirty pages of a file, without waiting for them.
-pub(super) fn start_writeback(file: &impl std::os::fd::AsRawFd) {
+/// Starts to write the dirty pages in a range of a file. With `waits`, returns when they are written, or with the file's first
+/// writeback error that this descriptor has not reported yet.
+pub(super) fn write_back(file: &impl std::os::fd::AsRawFd, range: Range<u64>, waits: bool) -> io::Result<()> {
+    let wait = if waits { libc::SYNC_FILE_RANGE_WAIT_BEFORE | libc::SYNC_FILE_RANGE_WAIT_AFTER } else { 0 };
+    let (start, len) = (range.start.cast_signed(), (range.end - range.start).cast_signed());
     #[expect(unsafe_code, reason = "rustix does not wrap sync_file_range")]
     // SAFETY: the call takes no pointer, and changes no content.
-    let _ = unsafe { libc::sync_file_range(file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE) };
+    let result = unsafe { libc::sync_file_range(file.as_raw_fd(), start, len, libc::SYNC_FILE_RANGE_WRITE | wait) };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 impl AsRef<[u8]> for Map {
@@ -100,6 +104,12 @@ impl Map {
         // not access the page.
         let result = unsafe { libc::mincore(bytes.as_ptr().cast_mut().cast(), 1, &raw mut state) };
         result != 0 || state & 1 == 1
+    }
+
+    /// Starts to read the pages of a range, and no others.
+    pub(crate) fn request(&self, position: usize, len: usize) {
+        // It is advice: without it, `populate` reads the pages.
+        let _ = self.0.mmap.advise_range(Advice::WillNeed, position, len);
     }
 
     /// Reads the pages of a range in, so that touching them will not wait for the disk. An unreadable page fails the map.

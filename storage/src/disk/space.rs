@@ -70,7 +70,7 @@ impl Disk {
         if !self.is_full() {
             return true;
         }
-        self.empty_trash(None);
+        self.empty_trash(None, true);
         let Ok((total, usable)) = self.total_and_usable() else { return false };
         if usable < ROOM_MIN.min(total / ROOM_SHARE) || self.try_writing().is_err() {
             return false;

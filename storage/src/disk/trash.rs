@@ -10,6 +10,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
+use super::pacing::{Permit, Work};
 use super::{Disk, Operation};
 use crate::error::StorageError;
 use crate::names::{SEGMENT_FILES, deleted_path, deleted_stem, deleted_stem_of, temporary_name};
@@ -123,16 +124,34 @@ impl Disk {
         Ok(())
     }
 
-    /// Removes what is due; `None` takes all. See [`crate::LogDir::purge`].
-    pub(crate) fn empty_trash(&self, now_ms: Option<i64>) -> usize {
+    /// Removes the directory of a deleted log, one file at a time unless `is_urgent`.
+    pub(crate) fn remove_deleted_dir(&self, path: &Path, is_urgent: bool) -> Result<(), StorageError> {
+        if !is_urgent && self.pacer().is_some() {
+            for file in self.list(path).unwrap_or_default().iter().filter(|entry| !entry.is_dir) {
+                let _permit = self.admit_removal(is_urgent);
+                self.remove_file(&path.join(&file.name))?;
+            }
+        }
+        self.remove_dir_all(path)
+    }
+
+    fn admit_removal(&self, is_urgent: bool) -> Option<Box<dyn Permit>> {
+        let permit = self.pacer().filter(|_| !is_urgent && !self.is_full())?.request(Work::Deletion, "", 1);
+        permit.wait();
+        Some(permit)
+    }
+
+    /// Removes what is due; `None` takes all. See [`crate::LogDir::purge`]. With `is_urgent`, it waits for no other IO.
+    pub(crate) fn empty_trash(&self, now_ms: Option<i64>, is_urgent: bool) -> usize {
         if self.failure().is_some() {
             return 0; // nothing can be removed any more
         }
         let due = self.trash.take_due(now_ms);
         for what in &due {
             let removed = match what {
-                What::Directory(path) => self.remove_dir_all(path),
+                What::Directory(path) => self.remove_deleted_dir(path, is_urgent),
                 What::Segment { dir, base } => {
+                    let _permit = self.admit_removal(is_urgent);
                     SEGMENT_FILES.into_iter().try_for_each(|suffix| self.remove_file(&deleted_path(dir, *base, suffix)))
                 }
             };

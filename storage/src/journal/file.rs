@@ -54,6 +54,11 @@ impl JournalFile {
         self.file.check_place_unless(disk, || self.is_retired.load(Ordering::SeqCst))
     }
 
+    /// Shortens the file, which must have no frames of its current salt.
+    pub(super) fn set_len(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {
+        self.file.set_len(disk, len)
+    }
+
     /// Fills `range` with zeros, which allocates its blocks. Once they are synced, syncing a frame that overwrites them takes
     /// only one write to the disk.
     pub(super) fn write_zeros(&self, disk: &Disk, range: Range<u64>) -> Result<u64, StorageError> {

@@ -7,7 +7,8 @@
 //!        offset after its last record i64, bytes of the segment (u32 length)
 //! ```
 //!
-//! An entry with the base offset -1 is a [`Entry::Forget`]. One with -2 is a [`Entry::Create`], whose bytes are the topic id.
+//! An entry with the base offset -1 is a [`Entry::Forget`]. One with -2 is a [`Entry::Create`], whose bytes are the topic id,
+//! and whose offset is the copy id.
 //! Format 2 has neither, and its head ends after the salt.
 //!
 //! The file header (`head`) and each frame are aligned to a block, so that no write touches a block with acknowledged records.
@@ -36,10 +37,17 @@ const CREATE: i64 = -2;
 pub(crate) enum Entry<'a> {
     /// Bytes of a segment.
     Records(Location<'a>, &'a [u8]),
-    /// The log is new, has this topic id, and begins at offset 0.
-    Create(&'a str, Uuid),
+    /// The log is new, and begins at offset 0.
+    Create(&'a str, Creation),
     /// The log's entries in earlier frames are void.
     Forget(&'a str),
+}
+
+/// The ids of a new log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Creation {
+    pub(crate) topic_id: Uuid,
+    pub(crate) copy_id: i64,
 }
 
 impl Entry<'_> {
@@ -47,7 +55,7 @@ impl Entry<'_> {
     pub(crate) fn len(&self) -> usize {
         match *self {
             Entry::Records(location, bytes) => location.entry_len(bytes.len()),
-            Entry::Create(directory, topic_id) => ENTRY_HEAD + directory.len() + topic_id.as_bytes().len(),
+            Entry::Create(directory, ids) => ENTRY_HEAD + directory.len() + ids.topic_id.as_bytes().len(),
             Entry::Forget(directory) => ENTRY_HEAD + directory.len(),
         }
     }
@@ -120,7 +128,9 @@ impl Frame {
         let marker = |directory, base| Location { directory, base, position: 0, end_offset: 0 };
         let (location, bytes) = match &entry {
             Entry::Records(location, bytes) => (*location, *bytes),
-            Entry::Create(directory, topic_id) => (marker(directory, CREATE), &topic_id.as_bytes()[..]),
+            Entry::Create(directory, ids) => {
+                (Location { end_offset: ids.copy_id, ..marker(directory, CREATE) }, &ids.topic_id.as_bytes()[..])
+            }
             Entry::Forget(directory) => (marker(directory, FORGET), &[][..]),
         };
         self.push_blank(location, bytes.len() as u32).copy_from_slice(bytes);
@@ -213,7 +223,10 @@ pub(super) fn decode_entries(mut bytes: &[u8], crc: u32) -> Option<Vec<Entry<'_>
         let content = bytes.split_off(..len as usize)?;
         entries.push(match location.base {
             FORGET => Entry::Forget(location.directory),
-            CREATE => Entry::Create(location.directory, Uuid::from_slice(content).ok()?),
+            CREATE => Entry::Create(
+                location.directory,
+                Creation { topic_id: Uuid::from_slice(content).ok()?, copy_id: location.end_offset },
+            ),
             _ => Entry::Records(location, content),
         });
     }

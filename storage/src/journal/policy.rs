@@ -15,6 +15,15 @@ const SYNC_COST: u32 = 32 << 10;
 /// busy, and journals such tails again.
 const BUSY_BYTES: u64 = 32 << 20;
 
+/// A larger journal file pays only by saving flushes. So a file is closed at this size, plus the other for each of its logs.
+const FILE_BYTES: u64 = 4 << 20;
+const FILE_BYTES_PER_LOG: u64 = 256 << 10;
+
+/// The size that suits a journal file with entries of this many logs.
+pub(super) fn suitable_len(logs: usize) -> u64 {
+    FILE_BYTES + logs as u64 * FILE_BYTES_PER_LOG
+}
+
 /// The bytes of a log that wait for a sync, and the moving average of that size.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct TailSize {
@@ -27,6 +36,11 @@ impl TailSize {
         self.len
     }
 
+    /// The larger of this size and the average: even a log with bulk writes has a small tail just after a sync.
+    pub(super) fn usual(self) -> u32 {
+        self.len.max(self.average)
+    }
+
     /// Records that the next sync has `len` bytes, and updates the moving average.
     pub(crate) fn followed_by(self, len: u32) -> TailSize {
         let average = if len == 0 { self.average } else { self.average - self.average / 4 + len / 4 };
@@ -35,10 +49,8 @@ impl TailSize {
 }
 
 /// Whether a tail is copied to the journal; otherwise its segment is synced.
-///
-/// On a busy disk, the average size must be small too: even a log with bulk writes has a small tail just after a sync.
-pub(crate) fn is_worth_journaling(tail: TailSize, is_busy: bool) -> bool {
-    if is_busy && tail.len > 0 { tail.len.max(tail.average) <= SYNC_COST } else { tail.len <= TAIL_MAX }
+pub(super) fn is_worth_journaling(tail: TailSize, is_busy: bool) -> bool {
+    if is_busy && tail.len > 0 { tail.usual() <= SYNC_COST } else { tail.len <= TAIL_MAX }
 }
 
 /// How soon the logs of a closed file must be flushed, so that it can be reused.
@@ -47,9 +59,9 @@ pub(crate) enum Urgency {
     /// The logs can wait until they are due by age.
     #[default]
     Low,
-    /// The logs are flushed now, at the usual pace.
+    /// The logs are flushed now, as background work.
     Due,
-    /// The logs are flushed without pauses, because the journal will soon be full.
+    /// The logs are flushed as if commits waited for them, because the journal will soon be full.
     High,
 }
 

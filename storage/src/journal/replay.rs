@@ -126,8 +126,8 @@ fn restore(
     let mut created =
         Vec::from_iter(rule.created().filter(|(topic, partition, _)| !synced.may_contain(disk, topic, *partition)));
     created.sort_unstable();
-    for (topic, partition, topic_id) in &created {
-        restored.recreate_log(disk, &format!("{topic}-{partition}"), *topic_id)?;
+    for (topic, partition, ids) in &created {
+        restored.recreate_log(disk, &format!("{topic}-{partition}"), *ids)?;
     }
     let mut orphans = Orphans::default();
     for_each_entry(&mut |location, bytes| {

@@ -5,13 +5,12 @@ use std::collections::btree_map::Entry;
 use std::io::IoSlice;
 use std::path::PathBuf;
 
-use uuid::Uuid;
-
-use super::frame::Location;
+use super::frame::{Creation, Location};
 use crate::checkpoint::{PARTITION_METADATA, encode_partition_metadata};
 use crate::disk::Disk;
 use crate::error::StorageError;
 use crate::names::file_name;
+use crate::suspects::{COPY_ID, encode_copy_id, read_copy_id};
 
 /// With more segments than this, one `syncfs` is cheaper than a sync of each, although it also writes all other unsynced data
 /// that a killed broker left.
@@ -49,15 +48,18 @@ impl Restored {
     }
 
     /// Recreates the directory and files of a new log, as far as a power failure has undone their creation.
-    pub(super) fn recreate_log(&mut self, disk: &Disk, directory: &str, topic_id: Uuid) -> Result<(), StorageError> {
+    pub(super) fn recreate_log(&mut self, disk: &Disk, directory: &str, ids: Creation) -> Result<(), StorageError> {
         let partition = disk.root().join(directory);
         if !disk.exists(&partition)? {
             disk.check_link(&partition)?;
             disk.create_dir(&partition)?;
         }
-        let (path, metadata) = (partition.join(PARTITION_METADATA), encode_partition_metadata(topic_id));
+        let (path, metadata) = (partition.join(PARTITION_METADATA), encode_partition_metadata(ids.topic_id));
         if disk.read_file(&path)?.is_none_or(|stored| stored != metadata) {
             disk.write_file(&path, &metadata)?;
+        }
+        if ids.copy_id > 0 && read_copy_id(disk, &partition)?.0 == 0 {
+            disk.write_file(&partition.join(COPY_ID), &encode_copy_id(disk, ids.copy_id))?;
         }
         // The log was never flushed, so retention cannot have deleted its first segment: if that is missing, recreate it.
         let first = partition.join(file_name(0, "log"));
@@ -115,6 +117,7 @@ impl Restored {
             }
             for partition in &self.created {
                 disk.sync_path(&partition.join(PARTITION_METADATA))?;
+                disk.sync_path(&partition.join(COPY_ID))?;
                 disk.sync_dir(partition)?;
             }
             if !self.created.is_empty() {

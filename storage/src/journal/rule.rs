@@ -2,9 +2,7 @@
 
 use std::collections::HashMap;
 
-use uuid::Uuid;
-
-use super::frame::{Entry, Location};
+use super::frame::{Creation, Entry, Location};
 use super::scan::FrameId;
 use crate::checkpoint::{Offsets, decode_offsets};
 use crate::names::partition_of;
@@ -14,7 +12,7 @@ pub(crate) struct ReplayRule {
     recovery_points: Offsets,
     /// The frame of each log's last `Forget` entry.
     forgotten: HashMap<String, FrameId>,
-    created: HashMap<String, (FrameId, Uuid)>,
+    created: HashMap<String, (FrameId, Creation)>,
 }
 
 impl ReplayRule {
@@ -27,9 +25,9 @@ impl ReplayRule {
     pub(crate) fn note(&mut self, frame: FrameId, entry: Entry<'_>) {
         match entry {
             Entry::Records(..) => {}
-            Entry::Create(directory, topic_id) => {
-                let last = self.created.entry(directory.to_owned()).or_insert((frame, topic_id));
-                *last = (frame, topic_id).max(*last);
+            Entry::Create(directory, ids) => {
+                let last = self.created.entry(directory.to_owned()).or_insert((frame, ids));
+                *last = (frame, ids).max(*last);
             }
             Entry::Forget(directory) => {
                 let last = self.forgotten.entry(directory.to_owned()).or_insert(frame);
@@ -47,10 +45,10 @@ impl ReplayRule {
         self.valid_log(frame, location.directory).is_some_and(is_unsynced)
     }
 
-    /// The topic, the partition and the topic id of each log whose creation is in the journal.
-    pub(crate) fn created(&self) -> impl Iterator<Item = (&str, i32, Uuid)> {
-        self.created.iter().filter_map(|(directory, (frame, topic_id))| {
-            self.valid_log(*frame, directory).map(|(topic, partition)| (topic, partition, *topic_id))
+    /// The topic, the partition and the ids of each log whose creation is in the journal.
+    pub(crate) fn created(&self) -> impl Iterator<Item = (&str, i32, Creation)> {
+        self.created.iter().filter_map(|(directory, (frame, ids))| {
+            self.valid_log(*frame, directory).map(|(topic, partition)| (topic, partition, *ids))
         })
     }
 

@@ -12,7 +12,7 @@ use crate::compaction::rewrite::{Output, WriteError, Written};
 use crate::compaction::transactions::{Control, Transactions};
 use crate::compaction::{CleanerMemory, CompactError, Compacted, CompactionHooks, Dirty, Pace};
 use crate::config::LogConfig;
-use crate::disk::DataFile;
+use crate::disk::{DataFile, Work};
 use crate::error::StorageError;
 use crate::names::deleted_path;
 use crate::producers::LastBatch;
@@ -192,7 +192,7 @@ impl Round<'_> {
                 continue;
             }
             transactions.go_on_at(segment.base());
-            let file = unless_dropped(&segment, segment.open_read())?;
+            let file = unless_dropped(&segment, segment.open_paced(Work::Compaction, &self.log.topic))?;
             let start = u64::from(unless_dropped(&segment, segment.walk_start(from))?);
             let end = u64::from(segment.end().size);
             let input = std::mem::take(&mut self.memory.input);
@@ -231,11 +231,12 @@ impl Round<'_> {
         let Some(first) = old.first().cloned() else { return Ok(()) };
         let buffer = std::mem::take(&mut self.memory.output);
         let interval = self.config.index_interval_bytes;
-        let mut output = Output::new(&self.log.disk, &first, interval, buffer, self.memory.io_bytes / 2);
+        let mut output =
+            Output::new((&self.log.disk, &self.log.topic), &first, interval, buffer, self.memory.io_bytes / 2);
         let (mut last_file, mut sketch) = (None, KeySketch::default());
         for segment in &old {
             transactions.go_on_at(segment.base());
-            let file = unless_dropped(segment, segment.open_read())?;
+            let file = unless_dropped(segment, segment.open_paced(Work::Compaction, &self.log.topic))?;
             if old.len() > 1 {
                 output.start(&file)?; // merged segments are always rewritten
             }

@@ -7,7 +7,7 @@ use jackdaw_protocol::records::{Batch, HEADER_LEN};
 use super::append::Staged;
 use super::{Append, Buffering, Log, Writer};
 use crate::config::LogConfig;
-use crate::disk::copy_records;
+use crate::disk::{Work, Writeback, copy_records};
 use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::{Origin, decode_snapshot, encode_snapshot, transaction_marker};
@@ -61,8 +61,14 @@ impl Log {
         }
     }
 
-    /// Flushes the copy if it has many unsynced rolled segments, each of which holds a descriptor and its indexes in memory.
-    pub(crate) fn sync_if_many_ended(&self) -> Result<(), StorageError> {
+    /// Writes back what was copied. Flushes the copy if it has many unsynced rolled segments, each of which holds a descriptor and its
+    /// indexes in memory.
+    pub(crate) fn write_back_copy(&self) -> Result<(), StorageError> {
+        let mut writeback = Writeback::new(&self.disk, Work::Move);
+        let rolled = self.writer.lock().sealed.last().and_then(|sealed| sealed.file());
+        rolled.into_iter().chain(self.dirty_file()).for_each(|file| writeback.add(&self.topic, &file));
+        writeback.finish();
+        self.clear_backlog();
         let has_many = self.writer.lock().has_many_unsynced();
         if has_many { self.flush().map(drop) } else { Ok(()) }
     }

@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use super::Log;
 use crate::error::StorageError;
-use crate::suspects::{COPY_ID, read_copy_id};
+use crate::suspects::{COPY_ID, encode_copy_id, read_copy_id};
 
 impl Log {
     /// Reads the log's copy id.
@@ -19,23 +19,23 @@ impl Log {
         read_copy_id(&self.disk, &self.path)
     }
 
-    fn encode_copy_id(&self, id: i64) -> Vec<u8> {
-        format!("{id}\n{}\n", self.disk.directory_id.get().copied().unwrap_or_default()).into_bytes()
-    }
-
     /// Stores the copy id durably and atomically: a failure or a crash leaves the new id or the previous one.
     pub fn replace_copy_id(&self, id: i64) -> Result<(), StorageError> {
-        self.disk.replace_file(&self.path.join(COPY_ID), &self.encode_copy_id(id))?;
+        self.disk.replace_file(&self.path.join(COPY_ID), &encode_copy_id(&self.disk, id))?;
         self.disk.sync_dir(&self.path)
     }
 
-    /// Writes the copy id, which the next flush makes durable. A failure or a crash can leave the log without an id.
+    /// Writes the copy id, which the next flush, or a new log's first journal entry, makes durable. A failure or a crash can leave the log without an id.
     pub fn write_copy_id(&self, id: i64) -> Result<(), StorageError> {
         if self.is_deleted() || self.is_moved() {
             return Err(self.deleted_error());
         }
-        self.disk.write_expendable(&self.path.join(COPY_ID), &self.encode_copy_id(id))?;
-        self.mark_fresh(&mut self.writer.lock());
+        self.disk.write_expendable(&self.path.join(COPY_ID), &encode_copy_id(&self.disk, id))?;
+        let mut writer = self.writer.lock();
+        // A log that has always been empty has no journal entry yet.
+        if !(writer.fresh && writer.end.offset == 0 && self.journal.note_copy_id(id)) {
+            self.mark_fresh(&mut writer);
+        }
         Ok(())
     }
 }

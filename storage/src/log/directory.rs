@@ -24,6 +24,12 @@ pub(crate) trait Directory: Send + Sync {
     fn queue_for_flush(&self, log: &Log);
     /// Counts newly appended bytes for the checkpointer.
     fn count_unflushed(&self, log: &Log, bytes: u32);
+    /// Reports that bytes which were counted as unflushed no longer are.
+    fn count_flushed(&self, log: &Log, bytes: u64);
+    /// Makes the log's flush due, because it has rolled.
+    fn count_roll(&self, log: &Log);
+    /// See [`Log::is_held_back`].
+    fn is_held_back(&self, log: &Log) -> bool;
     /// Reports that a read found corruption at `offset`.
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError);
     /// The offset below which the log has been compacted; `None` if it was never compacted.

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release, SeqCst};
 /// requests it again.
 #[derive(Default)]
 pub(crate) struct DueWork {
-    /// Whether [`Log::tend`](super::Log::tend) must prepare the next segment or write the files of a rolled one.
+    /// Whether [`Log::tend`](super::Log::tend) must prepare the next segment.
     tending: AtomicBool,
     /// The stored segment list is missing or incomplete.
     segment_list: AtomicBool,

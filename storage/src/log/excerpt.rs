@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::Log;
 use super::upload::position_of;
-use crate::disk::DataFile;
+use crate::disk::{DataFile, Work};
 use crate::error::ReadError;
 use crate::index::AbortedTxn;
 
@@ -42,7 +42,7 @@ impl Log {
                     excerpt.end_offset = segment.base();
                     break;
                 }
-                let (file, end) = (segment.open_read()?, segment.end());
+                let (file, end) = (segment.open_paced(Work::Upload, &self.topic)?, segment.end());
                 let from = position_of(segment, &file, offsets.start)?;
                 let until =
                     if end.offset <= offsets.end { end.size.into() } else { position_of(segment, &file, offsets.end)? };

@@ -10,7 +10,7 @@ use parking_lot::MutexGuard;
 
 use super::{Log, SealedFiles, Writer};
 use crate::checkpoint::{LEADER_EPOCHS, PARTITION_METADATA, encode_epochs};
-use crate::disk::{DataFile, unless_full};
+use crate::disk::{DataFile, Writeback, unless_full};
 use crate::error::StorageError;
 use crate::names::file_name;
 use crate::producers::{decode_snapshot, encode_snapshot};
@@ -22,7 +22,7 @@ use crate::suspects::COPY_ID;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     All,
-    /// Only the batches already written to the file. Writing buffered ones would dirty the file again after [`Log::start_writeback`].
+    /// Only the batches already written to the file. Writing buffered ones would dirty the file again after [`Log::write_back`].
     Written,
 }
 
@@ -41,6 +41,8 @@ pub(crate) struct FlushJob<'a> {
     sync_names: bool,
     /// Whether the partition directory is new, so that its entry in the parent directory and its topic id need a sync too.
     fresh: bool,
+    /// The log's part of the directory's backlog.
+    backlog: u64,
 }
 
 impl Writer {
@@ -79,9 +81,14 @@ impl Log {
         self.writer.lock().has_more_than_records()
     }
 
-    /// Whether the active segment has unsynced writes, and so holds a file descriptor until the next flush.
-    pub(crate) fn has_dirty_file(&self) -> bool {
-        self.segments.load().last().is_some_and(|active| active.dirty_file().is_some())
+    /// The active segment's file, if it has unsynced writes. It then holds a descriptor until the next flush.
+    pub(crate) fn dirty_file(&self) -> Option<Arc<DataFile>> {
+        self.segments.load().last()?.dirty_file()
+    }
+
+    /// About how many bytes of the active segment a flush has to write. Never blocks.
+    pub fn unwritten_bytes(&self) -> u64 {
+        self.dirty_file().map_or(0, |file| file.unwritten_bytes())
     }
 
     /// Whether the log may have been synced before: false only for an empty log before its first flush. Never blocks.
@@ -89,25 +96,35 @@ impl Log {
         self.log_end_offset() > 0 || self.writer.try_lock().is_none_or(|writer| !writer.fresh)
     }
 
-    /// Writes the buffer, and starts the kernel's writeback of the files that the next flush will sync, calling `pause` after
-    /// each file. Does not take the flush lock, so it delays no other flush.
-    pub(crate) fn start_writeback(&self, pause: &dyn Fn()) -> Result<(), StorageError> {
+    /// Writes the buffer, seals the rolled segments, and writes back the files that the next flush will sync. Holds no lock while it
+    /// waits for the device, so it delays no other flush.
+    pub(crate) fn write_back(&self, writeback: &mut Writeback<'_>) -> Result<(), StorageError> {
         let writer = self.writer.lock();
         self.check_syncable()?;
         writer.active.release_buffer()?;
-        let (active, sealed, is_new) = (writer.active.dirty_file(), writer.sealed.clone(), writer.fresh);
+        let (sealed, is_new) = (writer.sealed.clone(), writer.fresh);
         drop(writer);
-        for file in sealed.iter().filter_map(|sealed| sealed.file.as_ref()).chain(&active) {
-            file.start_writeback();
-            pause();
+        sealed.iter().filter_map(|sealed| sealed.file()).for_each(|file| writeback.add(&self.topic, &file));
+        if !sealed.is_empty() {
+            // The flush retries after an error.
+            let _ = writeback.run(&self.topic, || self.flush_lock.try_lock().map(|lock| self.seal_locked(&lock)));
         }
         let of_sealed =
             |it: &Arc<SealedFiles>| [it.segment.path("index"), it.segment.path("timeindex"), it.snapshot.clone()];
         for path in sealed.iter().flat_map(of_sealed).chain(is_new.then(|| self.path.join(PARTITION_METADATA))) {
-            self.disk.start_writeback(&path);
-            pause();
+            writeback.add_path(&self.topic, &path);
         }
+        self.dirty_file().inspect(|file| writeback.add(&self.topic, file));
         Ok(())
+    }
+
+    /// Syncs the files that are open because they have unsynced writes, so that they can be closed. Unlike a flush, it opens none.
+    pub(crate) fn sync_open_files(&self) -> Result<(), StorageError> {
+        let _flushing = self.flush_lock.lock();
+        let writer = self.writer.lock();
+        self.check_syncable()?;
+        writer.sealed.iter().try_for_each(|sealed| sealed.sync_and_close(&self.disk))?;
+        writer.active.dirty_file().map_or(Ok(()), |file| file.sync(&self.disk).map(|()| writer.active.unpin_file()))
     }
 
     /// Starts this log's part in a flush of several logs; `None` if another flush of this log is in progress.
@@ -200,6 +217,7 @@ impl Log {
             sync_names: std::mem::take(&mut writer.names_dirty) || makes_files,
             epochs,
             fresh: std::mem::take(&mut writer.fresh),
+            backlog: std::mem::take(&mut writer.backlog),
         })
     }
 }
@@ -224,7 +242,7 @@ impl<'a> FlushJob<'a> {
     fn sync_contents(&self) -> Result<(), StorageError> {
         let disk = &self.log.disk;
         for sealed in &self.sealed {
-            match &sealed.file {
+            match sealed.file() {
                 Some(file) => file.sync(disk)?,
                 None => disk.sync_path(&sealed.segment.path("log"))?,
             }
@@ -347,6 +365,7 @@ impl<'a> FlushJob<'a> {
             self.active.unpin_file();
         }
         drop(writer);
+        log.reduce_backlog(self.backlog);
         log.extend_segment_list();
         (self.end, self.flushing)
     }
@@ -361,6 +380,8 @@ impl<'a> FlushJob<'a> {
         writer.epochs_dirty |= self.epochs.is_some();
         writer.names_dirty |= self.sync_names;
         writer.fresh |= self.fresh;
+        // Writers must not wait for a flush that keeps failing.
+        self.log.reduce_backlog(self.backlog);
         error
     }
 }

@@ -12,9 +12,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::Log;
-use crate::disk::DataFile;
 use crate::error::StorageError;
-use crate::journal::{Entry, Frame, Key, Location, TailSize};
+use crate::journal::{Candidate, Creation, Entry, Frame, Key, Location, TailSize};
 use crate::segment::{End, Segment};
 
 /// Tracks how far a log is durable beyond its recovery point, mostly through the journal.
@@ -40,8 +39,10 @@ struct Cursor {
     last_tail: TailSize,
     /// The last 2-second period (see `recent`) in which the segment's file was checked for having been deleted externally.
     checked_period: Option<u32>,
-    /// Whether the journal must record the log's creation before its first bytes.
-    is_new_log: bool,
+    /// If the journal must record the log's creation before its first bytes, the log's copy id.
+    new_copy_id: Option<i64>,
+    /// A sync has left the bytes from here for a later one.
+    was_postponed: bool,
 }
 
 impl Cursor {
@@ -53,11 +54,13 @@ impl Cursor {
             next: None,
             last_tail: TailSize::default(),
             checked_period: None,
-            is_new_log: false,
+            new_copy_id: None,
+            was_postponed: false,
         }
     }
 
     fn advance(&mut self, segment: &Arc<Segment>, position: u32) {
+        self.was_postponed = false;
         if Arc::ptr_eq(segment, &self.segment) {
             self.position = self.position.max(position);
         } else if let Some(next) = self.next.take_if(|next| Arc::ptr_eq(next, segment)) {
@@ -90,6 +93,11 @@ impl JournalState {
     /// `note_roll` and `note_flush`.
     pub(super) fn require_flush(&self) {
         *self.cursor.lock() = None;
+    }
+
+    /// Returns whether the journal will record the log's creation, and with it this copy id.
+    pub(super) fn note_copy_id(&self, id: i64) -> bool {
+        self.cursor.lock().as_mut().and_then(|cursor| cursor.new_copy_id.as_mut()).map(|known| *known = id).is_some()
     }
 
     pub(super) fn note_truncation(&self, offset: i64) {
@@ -145,8 +153,9 @@ pub(crate) struct Tail<'a> {
     active: Extent,
     size: TailSize,
     creation: Option<Entry<'a>>,
-    /// The active segment's file, if it is due to be checked for having been deleted externally.
-    unchecked: Option<Arc<DataFile>>,
+    /// The active segment's file is due to be checked for having been deleted externally.
+    is_check_due: bool,
+    was_postponed: bool,
 }
 
 impl Log {
@@ -158,7 +167,7 @@ impl Log {
     /// [synced logs](crate::synced_logs), or journal replay would consider it lost if a power failure undid its creation.
     pub(crate) fn journal_creation(&self) {
         let active = Arc::clone(&self.writer.lock().active);
-        *self.journal.cursor.lock() = Some(Cursor { is_new_log: true, ..Cursor::at(&active, 0) });
+        *self.journal.cursor.lock() = Some(Cursor { new_copy_id: Some(0), ..Cursor::at(&active, 0) });
     }
 
     /// The log's bytes for the next journal frame; `None` if the caller must flush instead, to make the log durable or to get its
@@ -176,14 +185,12 @@ impl Log {
         };
         cursor.last_tail =
             cursor.last_tail.followed_by(rolled.as_ref().map_or(0, Extent::len).saturating_add(active.len()));
-        let is_first = cursor.is_new_log && (cursor.segment.base(), cursor.position) == (0, 0);
+        let copy_id = cursor.new_copy_id.filter(|_| (cursor.segment.base(), cursor.position) == (0, 0));
+        let creation = copy_id.map(|copy_id| Entry::Create(directory, Creation { topic_id: self.topic_id(), copy_id }));
         // Always check the file for a new log's first frame: that frame replaces a flush, which would check that the file exists.
-        let (size, is_check_due) =
-            (cursor.last_tail, is_first || cursor.checked_period.replace(period) != Some(period));
-        drop(locked);
-        let creation = is_first.then(|| Entry::Create(directory, self.topic_id()));
-        let unchecked = if is_check_due { Some(active.segment.borrow_file().ok()?) } else { None };
-        Some(Tail { log: self, _in_flight, directory, rolled, active, size, creation, unchecked })
+        let is_check_due = creation.is_some() || cursor.checked_period != Some(period);
+        let (size, was_postponed) = (cursor.last_tail, cursor.was_postponed);
+        Some(Tail { log: self, _in_flight, directory, rolled, active, size, creation, is_check_due, was_postponed })
     }
 
     /// Removes this log's data from the journal, and keeps it out until the guard is dropped. Call it before the log's files are
@@ -209,8 +216,25 @@ impl Tail<'_> {
         self.size.len()
     }
 
-    pub(crate) fn size(&self) -> TailSize {
-        self.size
+    pub(crate) fn candidate(&self) -> Candidate<'_> {
+        Candidate { topic: &self.log.topic, size: self.size, was_postponed: self.was_postponed }
+    }
+
+    /// Leaves these bytes for a later sync.
+    pub(crate) fn postpone(self) {
+        self.log.journal.cursor.lock().iter_mut().for_each(|cursor| cursor.was_postponed = true);
+    }
+
+    /// Fails if the active segment's file was deleted externally. Checks at most once in two seconds, and keeps no file open.
+    pub(crate) fn check_place(&self) -> Result<(), StorageError> {
+        if self.is_check_due {
+            let (segment, disk) = (&self.active.segment, &self.log.disk);
+            // Retention and DeleteRecords do not wait for the journal: they may have removed the segment meanwhile.
+            segment.borrow_file()?.check_place_unless(disk, || segment.is_gone())?;
+            let period = disk.period.load(Ordering::Relaxed);
+            self.log.journal.cursor.lock().iter_mut().for_each(|cursor| cursor.checked_period = Some(period));
+        }
+        Ok(())
     }
 
     /// The log's topic and partition, and the offsets from the base offset of the first segment with these bytes to their end.
@@ -242,13 +266,9 @@ impl Tail<'_> {
     }
 
     /// Marks these bytes as durable, after their journal frame was synced. Returns the log's durable offset.
-    pub(crate) fn finish(self) -> Result<i64, StorageError> {
+    pub(crate) fn finish(self) -> i64 {
         let Extent { segment, end, .. } = &self.active;
-        if let Some(file) = &self.unchecked {
-            // Retention and DeleteRecords do not wait for the journal: they may have removed the segment meanwhile.
-            file.check_place_unless(&self.log.disk, || segment.is_gone())?;
-        }
         self.log.journal.advance(segment, *end);
-        Ok(end.offset)
+        end.offset
     }
 }

@@ -5,11 +5,13 @@
 //! from that queue ([`crate::LogDir::take_unsketched`]) and builds the missing sketches.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, CompressionError, DecodeError, RecordStream, records};
 
 use super::Log;
+use crate::disk::Work;
 use crate::error::StorageError;
 use crate::segment::scan::as_storage;
 use crate::segment::{End, Segment};
@@ -63,7 +65,7 @@ impl Log {
                 continue;
             }
             let mut read = 0;
-            let (sketch, is_whole) = look_at(segment, end, &mut |bytes| {
+            let (sketch, is_whole) = look_at(&self.topic, segment, end, &mut |bytes| {
                 let goes_on = read + bytes as u64 <= left;
                 read += if goes_on { bytes as u64 } else { 0 };
                 goes_on
@@ -87,7 +89,7 @@ impl Log {
     }
 
     /// Builds the missing key sketches of the sealed segments. `pace` is called with the size of each batch before it is
-    /// processed; it may sleep, and stops the work by returning `false`.
+    /// processed, and stops the work by returning `false`.
     ///
     /// A segment that is removed or replaced meanwhile is skipped. A full disk is an error, but does not take the log directory
     /// offline, because sketches can be rebuilt at any time.
@@ -97,7 +99,7 @@ impl Log {
             if segment.is_gone() || segment.has_sketch() {
                 continue;
             }
-            match look_at(segment, segment.end(), pace) {
+            match look_at(&self.topic, segment, segment.end(), pace) {
                 Ok((sketch, true)) => segment.write_sketch(&sketch)?,
                 Ok((_, false)) => return Ok(()),
                 Err(_) if segment.is_gone() => {}
@@ -117,12 +119,13 @@ impl Log {
 
 /// Builds a sketch of a segment's keys until `pace` returns false. Also returns whether the whole segment was read.
 fn look_at(
+    topic: &Arc<str>,
     segment: &Segment,
     end: End,
     pace: &mut dyn FnMut(usize) -> bool,
 ) -> Result<(KeySketch, bool), StorageError> {
     let mut sketch = KeySketch::default();
-    let file = segment.open_read()?;
+    let file = segment.open_paced(Work::Scan, topic)?;
     let mut walker = Walker::new(&file, 0, u64::from(end.size), segment.base());
     loop {
         let step = walker.next(|header| if header.is_control() { Want::Header } else { Want::Whole });

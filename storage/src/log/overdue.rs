@@ -44,6 +44,6 @@ impl Log {
         }
         self.roll(&mut writer, &self.config.load())?;
         drop(writer);
-        self.tend().map(|()| false)
+        self.seal_rolled().map(|()| false)
     }
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use super::{Log, Segments, Slice};
-use crate::disk::copy_records;
+use crate::disk::{Work, copy_records};
 use crate::error::{ReadError, StorageError};
 use crate::index::AbortedTxn;
 use crate::segment::Segment;
@@ -111,11 +111,24 @@ impl Log {
         if offset >= self.log_end_offset() || self.recent.contains(offset, self.disk.period.load(Ordering::Relaxed)) {
             return false;
         }
+        self.with_segment_of(offset, |segment| segment.is_cold(offset, max_bytes)) == Some(true)
+    }
+
+    /// Loads the records of a read into the page cache, at the pace that the device allows for `work`. Blocks. The read reports any
+    /// error.
+    pub fn load(&self, offset: i64, max_bytes: usize, work: Work) {
+        if let Some(segment) = self.with_segment_of(offset, Arc::clone) {
+            segment.load(offset, max_bytes, work, &self.topic);
+        }
+    }
+
+    /// Calls `look` with the local segment that has the next record from `offset` on.
+    fn with_segment_of<T>(&self, offset: i64, look: impl FnOnce(&Arc<Segment>) -> T) -> Option<T> {
         let segments = self.segments.load();
         let first = segments.partition_point(|s| s.base() <= offset).saturating_sub(1);
         // After compaction, the next record may be in a later segment.
         let segment = segments[first..].iter().find(|s| s.end().offset > offset && s.end().size > 0);
-        offset >= self.local_start_offset() && segment.is_some_and(|s| s.is_cold(offset, max_bytes))
+        segment.filter(|_| offset >= self.local_start_offset()).map(look)
     }
 
     /// Whether a reader from `from` on may encounter aborted transactions. Cheaper than listing them.

@@ -1,7 +1,7 @@
 //! Rolls a log to its next segment, with the slow work done off the append path.
 //!
-//! Under the append lock, a roll renames a prepared file and swaps the list of segments: a few system calls. [`Log::tend`] or the
-//! next flush does the rest: it writes the indexes and the snapshot of the rolled segment. [`Log::tend`] also creates and
+//! Under the append lock, a roll renames a prepared file and swaps the list of segments: a few system calls. The next flush, which
+//! is then due, does the rest: it *seals* the rolled segment, by writing its indexes and its snapshot. [`Log::tend`] creates and
 //! preallocates the next file when a segment is nearly full. Until its index files are written, a rolled segment is read with its
 //! indexes in memory; after a crash, recovery scans it, as it does everything above the recovery point.
 
@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jackdaw_protocol::records::{HEADER_LEN, Header};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::append::base_offset;
 use super::reservation::Blocks;
 use super::{Append, Log, Writer};
 use crate::config::{LogConfig, TimestampType};
-use crate::disk::{DataFile, Disk};
+use crate::disk::{DataFile, Disk, Lease};
 use crate::error::StorageError;
 use crate::index::{OffsetIndex, TimeIndex};
 use crate::names::file_name;
@@ -42,8 +43,8 @@ pub(crate) struct PreparedSegmentFile {
 pub(crate) struct SealedFiles {
     pub(super) segment: Arc<Segment>,
     /// The segment's data file, kept open since it was written so that no writeback error is missed. `None` if it was written
-    /// before the last startup.
-    pub(super) file: Option<Arc<DataFile>>,
+    /// before the last startup, or is synced.
+    file: Mutex<Option<(Arc<DataFile>, Lease)>>,
     pub(super) snapshot: PathBuf,
     /// The encoded producer snapshot at the segment's end. Empty if recovery has already handled the snapshot.
     snapshot_bytes: Vec<u8>,
@@ -53,17 +54,25 @@ impl SealedFiles {
     /// A segment that recovery found above the recovery point; `next_base` is the base offset of the next one.
     pub(crate) fn recovered(segment: Arc<Segment>, dir: &Path, next_base: i64) -> SealedFiles {
         let snapshot = dir.join(file_name(next_base, "snapshot"));
-        SealedFiles { segment, file: None, snapshot, snapshot_bytes: Vec::new() }
+        SealedFiles { segment, file: Mutex::default(), snapshot, snapshot_bytes: Vec::new() }
     }
 
-    /// A copy of this entry for `segment`, after the partition's directory was renamed to `dir`.
+    /// Replaces this entry with one for `segment`, after the partition's directory was renamed to `dir`.
     pub(super) fn in_directory(&self, dir: &Path, segment: &Arc<Segment>) -> SealedFiles {
         SealedFiles {
             segment: Arc::clone(segment),
-            file: self.file.clone(),
+            file: Mutex::new(self.file.lock().take()),
             snapshot: dir.join(file_name(segment.end().offset, "snapshot")),
             snapshot_bytes: self.snapshot_bytes.clone(),
         }
+    }
+
+    pub(super) fn file(&self) -> Option<Arc<DataFile>> {
+        self.file.lock().as_ref().map(|(file, _)| Arc::clone(file))
+    }
+
+    pub(super) fn sync_and_close(&self, disk: &Disk) -> Result<(), StorageError> {
+        self.file().map_or(Ok(()), |file| file.sync(disk)).map(|()| *self.file.lock() = None)
     }
 
     /// Writes the segment's producer snapshot and index files, unless they are already written. The caller holds the log's flush
@@ -76,7 +85,7 @@ impl SealedFiles {
             disk.write_file(&self.snapshot, &self.snapshot_bytes)?;
         }
         self.segment.write_index_files()?;
-        let file = self.file.as_ref().map_or_else(|| self.segment.data_file(), |file| Ok(Arc::clone(file)))?;
+        let file = self.file().map_or_else(|| self.segment.data_file(), Ok)?;
         file.set_len(disk, u64::from(self.segment.end().size))?;
         self.segment.mark_sealed(); // from here on, compaction may replace the segment
         Ok(())
@@ -99,23 +108,34 @@ impl Log {
         self.due.take_tending()
     }
 
-    /// Prepares the next segment, and writes the indexes and snapshots of rolled ones. Blocks for the disk, but delays no append.
-    /// Nothing is lost if it is never called.
+    /// Prepares the next segment. Blocks for the disk, but delays no append. Nothing is lost if it is never called.
     pub fn tend(&self) -> Result<(), StorageError> {
         let _flushing = self.flush_lock.lock();
-        let (ended, wants_next) = {
+        let wants_next = {
             let writer = self.writer.lock();
             self.check_writable()?;
-            (writer.sealed.clone(), writer.is_next_requested && writer.prepared.is_none())
+            writer.is_next_requested && writer.prepared.is_none()
         };
-        // Prepare the next segment's file first, because producers would otherwise wait for its creation.
-        let prepared = if wants_next { self.prepare().map(Some) } else { Ok(None) };
-        self.extend_segment_list();
-        ended.iter().try_for_each(|ended| ended.seal(&self.disk))?;
-        if let Some(prepared) = prepared? {
+        if wants_next {
+            let prepared = self.prepare()?;
             self.writer.lock().prepared = Some(Box::new(prepared));
         }
         Ok(())
+    }
+
+    /// Seals the rolled segments and lists them now, without a sync. Blocks for the disk, but delays no append.
+    pub fn seal_rolled(&self) -> Result<(), StorageError> {
+        self.seal_locked(&self.flush_lock.lock())
+    }
+
+    pub(super) fn seal_locked(&self, _flushing: &MutexGuard<'_, ()>) -> Result<(), StorageError> {
+        let rolled = {
+            let writer = self.writer.lock();
+            self.check_writable()?;
+            writer.sealed.clone()
+        };
+        self.extend_segment_list();
+        rolled.iter().try_for_each(|rolled| rolled.seal(&self.disk))
     }
 
     fn prepare(&self) -> Result<PreparedSegmentFile, StorageError> {
@@ -166,7 +186,7 @@ impl Log {
         }
     }
 
-    /// Starts a new segment at the log end offset. The old segment's indexes and snapshot are written by [`Log::tend`] or the
+    /// Starts a new segment at the log end offset. The old segment's indexes and snapshot are written by the
     /// next flush, which syncs them before it advances the recovery point. After an error, the active segment is unchanged.
     pub(super) fn roll(&self, writer: &mut Writer, config: &LogConfig) -> Result<(), StorageError> {
         let snapshot = encode_snapshot(&writer.producers);
@@ -193,13 +213,17 @@ impl Log {
         // unchanged.
         let old = Arc::clone(&writer.active);
         old.release_buffer()?;
-        let file = old.data_file()?;
+        let (file, lease) = (old.data_file()?, self.disk.files.lease());
+        if lease.is_none() {
+            // Too many rolled segments hold a descriptor, and only a synced file may be closed.
+            file.sync(&self.disk)?;
+        }
         let (next_file, blocks) = self.next_file(writer, &next)?;
         next.adopt_file(next_file);
         old.close_file();
         writer.sealed.push(Arc::new(SealedFiles {
             segment: old,
-            file: Some(file),
+            file: Mutex::new(lease.map(|lease| (file, lease))),
             snapshot: self.path.join(file_name(base, "snapshot")),
             snapshot_bytes,
         }));
@@ -217,8 +241,7 @@ impl Log {
         writer.first_timestamp = None;
         (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
         writer.is_next_requested = false;
-        self.due.request_tending();
-        self.queue_for_flush(writer);
+        self.queue_roll_for_flush(writer);
         self.queue_for_sketches();
         self.queue_for_upload();
         self.queue_for_compaction();

@@ -32,7 +32,7 @@ impl Log {
         }
         self.check_writable()?;
         if !unless_full(self.write_start_file())? {
-            self.disk.empty_trash(None);
+            self.disk.empty_trash(None, true);
             self.write_start_file()?;
         }
         self.disk.sync_path(&self.path.join(LOG_START_FILE))?;

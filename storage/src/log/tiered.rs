@@ -71,7 +71,7 @@ impl Log {
             if now_ms.saturating_sub(since_ms) >= tiering.upload_age_ms {
                 self.roll(&mut writer, &self.config.load())?;
                 drop(writer);
-                return self.tend().map(|()| true);
+                return self.seal_rolled().map(|()| true);
             }
         }
         Ok(writer.end.size > 0 || writer.end.offset > next)
@@ -134,7 +134,7 @@ impl Log {
             {
                 drop(writer);
                 self.queue_for_retention(); // another leader may have uploaded the rolled segment already
-                unless_full(self.tend())?;
+                unless_full(self.seal_rolled())?;
             }
         }
         Ok(Retained { dropped, held_bytes: 0 })

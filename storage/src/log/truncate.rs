@@ -365,7 +365,7 @@ impl Log {
                 let indexes = old.indexes_below(end, below.last_position, self.config.load().index_interval_bytes)?;
                 // The open file descriptor of a segment that was rolled but not synced is in `writer.sealed`.
                 let unsynced = writer.sealed.iter().find(|sealed| Arc::ptr_eq(&sealed.segment, &old));
-                let file = unsynced.and_then(|sealed| sealed.file.clone()).map_or_else(|| old.data_file(), Ok)?;
+                let file = unsynced.and_then(|sealed| sealed.file()).map_or_else(|| old.data_file(), Ok)?;
                 (Method::InPlace(file, tail), indexes)
             }
             None => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jackdaw_protocol::records::{HEADER_LEN, Header};
 
 use super::Log;
-use crate::disk::DataFile;
+use crate::disk::{DataFile, Work};
 use crate::epochs::EpochStart;
 use crate::error::{ReadError, StorageError};
 use crate::producers::encode_snapshot;
@@ -58,7 +58,7 @@ impl Log {
         segment: &Segment,
         from: i64,
     ) -> Result<Option<Upload>, StorageError> {
-        let (file, end) = (segment.open_read()?, segment.end());
+        let (file, end) = (segment.open_paced(Work::Upload, &self.topic)?, segment.end());
         let (position, end_position) = (position_of(segment, &file, from)?, u64::from(end.size));
         if position == end_position {
             return Ok(None); // compaction left a gap here
@@ -88,7 +88,7 @@ impl Log {
         let intact_until = Cell::new(from);
         let verified = self.with_segments(|segments| {
             let Some(segment) = first_from(segments, from) else { return Ok(()) };
-            let (file, end) = (segment.open_read()?, segment.end());
+            let (file, end) = (segment.open_paced(Work::Upload, &self.topic)?, segment.end());
             let mut walker = Walker::new(&file, position_of(segment, &file, from)?, end.size.into(), segment.base());
             while let Some(step) = walker.next(|_| Want::Checked).map_err(|error| as_storage(segment, error))? {
                 if step.header.last_offset() >= end.offset {

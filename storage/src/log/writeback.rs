@@ -1,6 +1,7 @@
 //! Reports a log's changes and appended bytes to the background checkpointer, and takes the log's recovery snapshots. A recovery
 //! snapshot stores the active segment's indexes and the producer state at some offset, so that recovery scans only from there.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use super::{Log, Writer};
@@ -79,6 +80,32 @@ impl Log {
         }
     }
 
+    pub(super) fn queue_roll_for_flush(&self, writer: &mut Writer) {
+        self.queue_for_flush(writer);
+        self.shared.upgrade().inspect(|shared| shared.count_roll(self));
+    }
+
+    /// Whether the log's topic is so far ahead of the disk that its writers must wait, until [`crate::Pacer::resume_writers`].
+    /// Appends themselves never wait for this.
+    #[inline]
+    pub fn is_held_back(&self) -> bool {
+        self.disk.holds_back.load(Ordering::Relaxed)
+            && self.check_writable().is_ok()
+            && self.shared.upgrade().is_some_and(|shared| shared.is_held_back(self))
+    }
+
+    pub(super) fn reduce_backlog(&self, bytes: u64) {
+        if bytes > 0 {
+            self.shared.upgrade().inspect(|shared| shared.count_flushed(self, bytes));
+        }
+    }
+
+    /// For a log that the checkpointer does not flush.
+    pub(crate) fn clear_backlog(&self) {
+        let bytes = std::mem::take(&mut self.writer.lock().backlog);
+        self.reduce_backlog(bytes);
+    }
+
     /// The checkpointer has taken the log from its queue, so the next change must add it again.
     pub(crate) fn note_dequeued(&self) {
         self.writer.lock().is_queued = false;
@@ -99,6 +126,7 @@ impl Log {
     fn report_for_writeback(&self, writer: &mut Writer) {
         let bytes = std::mem::take(&mut writer.unreported_bytes);
         writer.bytes_since_snapshot = writer.bytes_since_snapshot.saturating_add(bytes);
+        writer.backlog += u64::from(bytes);
         if let Some(shared) = self.shared.upgrade() {
             shared.count_unflushed(self, bytes);
         }

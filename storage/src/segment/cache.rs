@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use super::mapped::{LARGE_MAP, Mapped, MappedIndex};
 use super::{Segment, relative};
-use crate::disk::Map;
+use crate::disk::{Map, Work, advice_steps, in_pieces};
 use crate::index::{ceiling_by_offset_in, floor_by_offset_in};
 
 /// One page fault maps at least this many bytes of cached pages.
@@ -85,6 +85,30 @@ impl Segment {
         mapped.map.populate(range.start, range.len());
         // The next read returns the error.
         let _ = self.disk.check_maps();
+    }
+
+    /// Loads the records that [`Segment::is_cold`] checks, in pieces with permits. Blocks for the disk.
+    pub(crate) fn load(&self, offset: i64, max_bytes: usize, work: Work, topic: &str) {
+        let Some((pacer, mapped)) = self.disk.pacer().zip(self.map().ok()) else { return };
+        let range = {
+            let Some(_active) = self.begin_read() else { return };
+            let _running = self.disk.operations.begin();
+            self.range_of_read(&mapped, offset, max_bytes)
+        };
+        // The previous load has usually covered the start.
+        let Some(cold) =
+            range.clone().step_by(FAULT_AROUND).chain(range.clone().next_back()).find(|at| !mapped.map.is_cached(*at))
+        else {
+            return;
+        };
+        let start = cold.saturating_sub(FAULT_AROUND).max(range.start);
+        in_pieces((&**pacer, work, topic), start as u64..range.end as u64, |piece| {
+            // A truncation may have shortened the file during the wait.
+            let Some(_active) = self.begin_read().filter(|_| piece.end <= self.file_end().size.into()) else { return };
+            let _running = self.disk.operations.begin();
+            advice_steps(piece.clone()).for_each(|(start, len)| mapped.map.request(start as usize, len as usize));
+            mapped.map.populate(piece.start as usize, (piece.end - piece.start) as usize);
+        });
     }
 
     /// The byte range that a read of `max_bytes` at `offset` may touch, estimated from the index alone. The read scans the

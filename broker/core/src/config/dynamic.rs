@@ -150,6 +150,7 @@ impl Config {
         config.inter_broker_listener_name.clone_from(&self.inter_broker_listener_name);
         config.cluster_id.clone_from(&self.cluster_id);
         config.sasl.clone_from(&self.sasl);
+        config.memory.unflushed_bytes = self.memory.unflushed_bytes;
         config.controller_quorum_bootstrap_servers.clone_from(&self.controller_quorum_bootstrap_servers);
         Ok(config)
     }

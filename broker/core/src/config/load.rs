@@ -95,6 +95,7 @@ impl Config {
         let bootstrap = quorum::bootstrap(&values, &listeners.controllers);
         let mut config = Config::from_values(values, listeners.clients, opened);
         config.controller_quorum_bootstrap_servers = bootstrap;
+        config.memory.unflushed_bytes = memory::unflushed_bytes(&config.values, sources.memory_bytes);
         config.inter_broker_listener_name = listeners.inter_broker;
         config.cluster_id = collected.cluster_id;
         config.sasl = sasl;

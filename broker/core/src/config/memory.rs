@@ -11,10 +11,18 @@ const FULL_MEMORY: u64 = 4096 * MIB;
 /// The lowest value of `node.memory.bytes`. Smaller budgets would reject ordinary use.
 pub const MIN_NODE_MEMORY: u64 = 64 * MIB;
 
+fn node_memory(values: &Values, detected: Option<u64>) -> Option<u64> {
+    values.optional_long(NODE_MEMORY).map(i64::unsigned_abs).or(detected)
+}
+
+/// The value of [`MemoryLimits::unflushed_bytes`]: half of the share at which Linux begins its own writeback.
+pub(super) fn unflushed_bytes(values: &Values, detected: Option<u64>) -> u64 {
+    node_memory(values, detected).unwrap_or(FULL_MEMORY).max(MIN_NODE_MEMORY) / 20
+}
+
 /// Lowers the budgets that are not set in proportion to the node's memory, and returns a note if it does.
 pub(super) fn scale_defaults(values: &mut Values, detected: Option<u64>) -> Option<String> {
-    let memory = values.optional_long(NODE_MEMORY).map(i64::unsigned_abs).or(detected);
-    let memory = memory.filter(|bytes| *bytes < FULL_MEMORY)?;
+    let memory = node_memory(values, detected).filter(|bytes| *bytes < FULL_MEMORY)?;
     // The doctor adds up the same settings (`tools/admin/src/doctor/facts.rs`).
     let floors = [
         ("admin.response.max.bytes", 0),
@@ -69,6 +77,8 @@ pub struct MemoryLimits {
     pub partitions_per_broker: usize,
     /// `admin.response.max.bytes`
     pub response_bytes: usize,
+    /// The most bytes that writers may be ahead of the disks.
+    pub unflushed_bytes: u64,
 }
 
 impl MemoryLimits {
@@ -81,6 +91,7 @@ impl MemoryLimits {
             metadata_bytes_per_type: v.size("metadata.max.bytes.per.type"),
             partitions_per_broker: v.size("max.partitions.per.broker"),
             response_bytes: v.size("admin.response.max.bytes"),
+            unflushed_bytes: unflushed_bytes(v, None),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Whether a log directory is degraded, or hangs.
 //!
 //! A sample is slow if it is far above what every other broker has had in the last minute, so a delay that equal nodes have in turn
-//! blames none. Nor does a backfill, or a burst that its followers cannot keep up with either. The delays of slow samples add up, and
+//! blames none. Nor does a burst that its followers cannot keep up with either. The delays of slow samples add up, and
 //! healthy time is subtracted. A sum of `replica.stall.time.max.ms` degrades the directory, and restarts the time for which it must be
 //! healthy. So a shorter delay must last longer.
 
@@ -24,9 +24,10 @@ const BULK_FACTOR: u32 = 10;
 /// What a log directory has done since the last sample.
 #[derive(Clone, Copy, Debug)]
 pub struct Sample {
-    /// The fastest sync of a commit, or the age of a sync or append that is blocked; `None` if the directory was idle.
+    /// The fastest sync of a commit, the time for one MiB of a commit's writeback, or the age of a sync, writeback or append that is
+    /// blocked; `None` if the directory was idle.
     pub disk: Option<Duration>,
-    /// The load explains that delay: producers outrun all followers of a partition too, or consumers read from the disk.
+    /// The load explains that delay: producers outrun all followers of a partition too.
     pub is_overloaded: bool,
     /// How late the process has woken up.
     pub scheduling: Duration,

@@ -54,7 +54,7 @@ fn describe(
         DegradedDirectory {
             broker: broker.node_id(),
             bytes_per_second: written_bytes(broker).saturating_sub(bytes) / ms(now.saturating_sub(since)).max(1) * 1000,
-            background_work: handle.health.background_work_since(since).map(str::to_owned),
+            background_work: handle.bulk_io.background_work_since(since).map(str::to_owned),
             path,
             ..DegradedDirectory::default()
         }

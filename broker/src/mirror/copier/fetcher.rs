@@ -438,6 +438,9 @@ async fn run_all(
 
 async fn run_blocking(work: Vec<(Arc<Led>, Work)>, now_ms: i64) -> Vec<Step> {
     let leds: Vec<_> = work.iter().map(|(led, _)| led.clone()).collect();
+    for led in &leds {
+        led.partition.await_disk().await;
+    }
     let run = move || work.into_iter().map(|(led, work)| append::run(led, work, now_ms)).collect::<Vec<_>>();
     // The panic hook has logged a panic.
     let retry = |led| Step::Done(Outcome { led, copied: None, next: Next::Retry("internal error".to_owned()) });

@@ -1,27 +1,29 @@
-use futures_util::FutureExt;
-
 use super::*;
-use crate::testing::TestBroker;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn consumers_that_fill_a_directory_block_neither_its_followers_nor_other_reads() {
-    let test = TestBroker::start(&[]).await;
-    let (reads, dir) = (&test.broker().cold_reads, test.broker().dir_handles().first());
-    let _taken = reads.permits(dir).take_shared();
-    let is_free = |dir, reader| reads.permits(dir).acquire(reader).now_or_never().is_some();
-    assert!(!is_free(dir, Reader::Consumer));
-    assert!(is_free(dir, Reader::Replica));
-    assert!(is_free(None, Reader::Consumer));
+/// Takes every permit that the consumers of "import" can get.
+fn fill(readers: &Readers) -> Vec<Acquired> {
+    std::iter::from_fn(|| readers.permits(&"import".into(), Reader::Consumer).try_acquire()).collect()
+}
+
+#[test]
+fn consumers_of_one_topic_block_neither_its_followers_nor_other_topics() {
+    let readers = Readers::new();
+    let _taken = fill(&readers);
+    let is_free = |topic: &str, reader| readers.permits(&topic.into(), reader).try_acquire().is_some();
+    assert!(!is_free("import", Reader::Consumer));
+    assert!(is_free("import", Reader::Replica));
+    assert!(is_free("orders", Reader::Consumer));
 }
 
 /// On one thread, the load's task cannot be polled before the load is dropped.
 #[tokio::test]
 async fn a_dropped_load_runs_unless_it_waits_for_a_permit() {
     for is_queued in [false, true] {
-        let permits = Permits::new(None);
-        let _taken = is_queued.then(|| permits.take_shared());
+        let readers = Readers::new();
+        let _taken = is_queued.then(|| fill(&readers));
         let (sender, has_run) = tokio::sync::oneshot::channel();
-        drop(Load::start(permits, Reader::Consumer, 0, FetchWaiter::new(0), move || sender.send(()).unwrap()));
+        let permits = readers.permits(&"import".into(), Reader::Consumer);
+        drop(Load::start(permits, 0, FetchWaiter::new(0), move || sender.send(()).unwrap()));
         assert_eq!(has_run.await.is_ok(), !is_queued);
     }
 }

@@ -4,32 +4,32 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use jackdaw_broker_core::health::SILENCE;
 use jackdaw_broker_core::health::directory::{Sample, TOLERANCE};
 use jackdaw_storage::LogDir;
 use parking_lot::Mutex;
 
 use super::commit_delay::CommitSyncs;
+use crate::partition::bulk_io::BulkIo;
 use crate::partition::disk_queue::DiskQueue;
 
 pub(crate) struct DirHealth {
     dir: Arc<LogDir>,
     queue: Arc<DiskQueue>,
+    bulk_io: Arc<BulkIo>,
     is_hung: AtomicBool,
     is_degraded: AtomicBool,
     pub(in crate::partition) commit_syncs: Mutex<CommitSyncs>,
-    consumer_read_at: Mutex<Option<Duration>>,
 }
 
 impl DirHealth {
-    pub(super) fn new(dir: Arc<LogDir>, queue: Arc<DiskQueue>) -> DirHealth {
+    pub(super) fn new(dir: Arc<LogDir>, queue: Arc<DiskQueue>, bulk_io: Arc<BulkIo>) -> DirHealth {
         DirHealth {
             dir,
             queue,
+            bulk_io,
             is_hung: AtomicBool::new(false),
             is_degraded: AtomicBool::new(false),
             commit_syncs: Mutex::default(),
-            consumer_read_at: Mutex::default(),
         }
     }
 
@@ -46,36 +46,14 @@ impl DirHealth {
     /// the followers replicate, and is called only if commits were delayed. Takes no lock that is held during IO.
     pub(crate) fn sample(&self, scheduling: Duration, is_outrun: impl FnOnce() -> bool) -> Sample {
         let now = self.queue.clock().monotonic();
-        let disk = self.commit_syncs.lock().sample(now, self.queue.blocked_appends());
-        // Slow commits during a consumer's disk reads count as overload. Unlike background work, those reads cannot pause for
-        // commits, because the kernel's readahead fills the disk's queue.
-        let has_backfill = self.consumer_read_at.lock().is_some_and(|at| now < at + SILENCE);
+        let disk = self.commit_syncs.lock().sample(now, self.queue.blocked_appends(), self.bulk_io.sample());
         Sample {
             disk,
-            is_overloaded: disk.is_some_and(|delay| delay > TOLERANCE) && (has_backfill || is_outrun()),
+            is_overloaded: disk.is_some_and(|delay| delay > TOLERANCE) && is_outrun(),
             scheduling,
             have_operations_ended: self.dir.poll_operations(),
             have_bulk_operations_ended: self.dir.poll_bulk_operations(),
         }
-    }
-
-    /// How long background work must pause because commits were slow after `since`, the end of its last pause. `work` names the
-    /// work, such as "a move". Sets `since` to the end of the new pause.
-    pub(crate) fn pause_for_commits(&self, work: &'static str, since: &mut Duration) -> Duration {
-        let now = self.queue.clock().monotonic();
-        let pause = self.commit_syncs.lock().pause_for(work, *since, now);
-        *since = now + pause;
-        pause
-    }
-
-    /// Records that a consumer's read from the disk has ended.
-    pub(crate) fn note_consumer_read(&self) {
-        *self.consumer_read_at.lock() = Some(self.queue.clock().monotonic());
-    }
-
-    /// The name of the latest background work, if it has run at or after `since`.
-    pub(crate) fn background_work_since(&self, since: Duration) -> Option<&'static str> {
-        self.commit_syncs.lock().background_work_since(since)
     }
 
     /// Whether the directory is degraded: it has delayed commits while other replicas did not, so its replicas stay out of the ISRs.

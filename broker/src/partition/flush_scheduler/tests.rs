@@ -1,11 +1,15 @@
 use super::*;
 
+fn small(logs: impl IntoIterator<Item = usize>) -> Vec<Unflushed<usize>> {
+    logs.into_iter().map(|log| (log, "orders".into(), 0)).collect()
+}
+
 /// A scheduler whose journal job has left `count` logs that need a flush.
 fn with_left(count: usize) -> FlushScheduler<usize> {
     let mut turns = FlushScheduler::default();
     turns.ask(0);
     turns.take();
-    turns.end(SyncJob::Journal, 0..count);
+    turns.end(&SyncJob::Journal, Vec::new(), small(0..count));
     turns
 }
 
@@ -17,7 +21,7 @@ fn logs_that_ask_during_a_sync_of_the_journal_share_the_next_one() {
     turns.ask(2);
     turns.ask(3);
     assert_eq!(turns.take(), None);
-    turns.end(SyncJob::Journal, []);
+    turns.end(&SyncJob::Journal, Vec::new(), Vec::new());
     assert_eq!(turns.take(), Some((SyncJob::Journal, vec![2, 3])));
 }
 
@@ -30,10 +34,10 @@ fn the_journal_has_its_turn_however_many_flushes_are_under_way() {
     for log in [77, 78] {
         turns.ask(log);
         assert_eq!(turns.take(), Some((SyncJob::Journal, vec![log])));
-        turns.end(SyncJob::Journal, [log]);
+        turns.end(&SyncJob::Journal, Vec::new(), small([log]));
     }
     assert_eq!((turns.take(), turns.ready(), turns.under_way()), (None, 0, SYNC_THREADS));
-    turns.end(SyncJob::Flush, []);
+    turns.end(&SyncJob::Flush, Vec::new(), Vec::new());
     assert_eq!(turns.take(), Some((SyncJob::Flush, vec![77, 78])));
 }
 
@@ -44,4 +48,30 @@ fn many_logs_are_divided_among_the_threads() {
         let shares = Vec::from_iter(std::iter::from_fn(|| turns.take()).map(|(_, logs)| logs.len()));
         assert_eq!(shares, [share; SYNC_THREADS]);
     }
+}
+
+#[test]
+fn postponed_logs_go_first_in_the_next_sync_of_the_journal() {
+    let mut turns = FlushScheduler::default();
+    turns.ask(1);
+    turns.take();
+    turns.ask(2);
+    turns.end(&SyncJob::Journal, vec![1], Vec::new());
+    assert_eq!(turns.take(), Some((SyncJob::Journal, vec![1, 2])));
+}
+
+#[test]
+fn heavy_topic_leaves_threads_for_small_flushes_and_for_another_heavy_topic() {
+    let mut turns = FlushScheduler::default();
+    let mut jobs_for = |left: Vec<Unflushed<usize>>| {
+        turns.ask(0);
+        turns.take();
+        turns.end(&SyncJob::Journal, Vec::new(), left);
+        Vec::from_iter(std::iter::from_fn(|| turns.take()).map(|(job, _)| job))
+    };
+    let heavy = |topic: &str| Vec::from_iter((0..1_000).map(|log| (log, topic.into(), 1024)));
+    for topic in ["import", "replay"] {
+        assert_eq!(jobs_for(heavy(topic)), vec![SyncJob::Bulk(topic.into()); TOPIC_THREADS]);
+    }
+    assert_eq!(jobs_for([heavy("third"), small([1])].concat()), [SyncJob::Flush]);
 }

@@ -7,8 +7,6 @@ use jackdaw_storage::{Append, AppendOptions, LogDirOptions, Origin};
 use uuid::Uuid;
 
 use super::*;
-use crate::partition::Reader;
-use crate::partition::cold_reads::Permits;
 use crate::testing;
 
 fn append(partition: &Partition) {
@@ -137,17 +135,5 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
         for partition in &partitions {
             assert_eq!((partition.log().durable_offset(), partition.log().log_end_offset()), (5, 5));
         }
-    }
-}
-
-#[tokio::test]
-async fn consumers_read_from_the_disk_explains_a_slow_commit_and_a_followers_does_not() {
-    let dir = tempfile::tempdir().unwrap();
-    let handle = partition_with(dir.path(), &[]).dir_handle();
-    for (reader, is_overloaded) in [(Reader::Replica, false), (Reader::Consumer, true)] {
-        handle.health.commit_syncs.lock().begin(Duration::ZERO);
-        handle.health.commit_syncs.lock().end(Duration::ZERO, Some(Duration::from_millis(300)));
-        Permits::new(Some(handle.clone())).run(reader, || {}).await;
-        assert_eq!(handle.health.sample(Duration::ZERO, || false).is_overloaded, is_overloaded);
     }
 }

@@ -446,9 +446,9 @@ impl LedPartition {
     fn load_records(self: &Arc<Self>, active: &mut Active, offset: i64, bytes: usize, bound: i64, reads: &ColdReads) {
         active.is_loading_records = true;
         let (led, partition, read_committed) = (self.clone(), active.partition.clone(), active.read_committed);
-        let permits = reads.permits(Some(&partition.dir_handle()));
+        let permits = reads.permits(&partition, Reader::Consumer);
         spawn::task(async move {
-            permits.run(Reader::Consumer, move || partition.load_records(offset, bytes, bound, read_committed)).await;
+            permits.run(move || partition.load_records(Reader::Consumer, offset, bytes, bound, read_committed)).await;
             led.change(|active| (active.is_loading_records, active.loaded_offset) = (false, Some(offset)));
         });
     }

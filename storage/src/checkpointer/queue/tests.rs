@@ -15,7 +15,7 @@ fn queue_of(count: i32) -> Queue {
 
 /// The partitions of the next group.
 fn next(queue: &mut Queue, period: u32, mark: u64, urgency: Urgency) -> Vec<i32> {
-    let group = queue.take_group(period, mark, urgency).unwrap_or_default();
+    let group = queue.take_group(period, (mark, urgency), u64::MAX).unwrap_or_default();
     group.large.iter().chain(&group.old).map(|(_, partition)| *partition).collect()
 }
 
@@ -57,10 +57,18 @@ fn bulk_writes_and_old_logs_share_a_group() {
 }
 
 #[test]
-fn pause_shrinks_with_the_queue_and_ends_before_the_journal_is_full() {
-    let pause = |count, urgency| queue_of(count).take_group(10, 0, urgency).map(|group| group.pause.as_micros());
-    assert_eq!(
-        [pause(100, Urgency::Due), pause(16_000, Urgency::Low), pause(100, Urgency::High)],
-        [2000, 500, 0].map(Some)
-    );
+fn log_that_has_rolled_is_due_at_once() {
+    let mut queue = queue_of(3);
+    [2, 1, 2].into_iter().for_each(|partition| queue.add_roll(log(partition)));
+    assert_eq!(next(&mut queue, 0, 0, Urgency::Low), [2, 1]);
+    assert!(next(&mut queue, 0, 0, Urgency::Low).is_empty());
+}
+
+#[test]
+fn every_log_is_due_and_urgent_before_writers_are_held_back() {
+    let mut queue = queue_of(2);
+    [0, 1].into_iter().for_each(|partition| _ = queue.add_bytes(log(partition), MIB));
+    assert!(queue.take_group(0, (0, Urgency::Low), 5 * MIB).is_none());
+    let group = queue.take_group(0, (0, Urgency::Low), 4 * MIB).unwrap_or_default();
+    assert_eq!((group.large.len(), group.is_urgent), (2, true));
 }

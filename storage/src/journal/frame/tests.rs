@@ -11,8 +11,11 @@ fn decode(frame: &[u8], salt: u64) -> Option<Vec<Entry<'_>>> {
 
 #[test]
 fn a_frame_is_read_as_it_was_written_and_only_under_its_salt() {
-    let expected =
-        [Entry::Create("t-0", Uuid::from_u128(7)), Entry::Records(LOCATION, b"one"), Entry::Forget("other-1")];
+    let expected = [
+        Entry::Create("t-0", Creation { topic_id: Uuid::from_u128(7), copy_id: 3 }),
+        Entry::Records(LOCATION, b"one"),
+        Entry::Forget("other-1"),
+    ];
     let mut frame = Frame::with_capacity(0);
     for entry in expected {
         frame.push(entry);

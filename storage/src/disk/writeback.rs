@@ -1,0 +1,95 @@
+//! Writes dirty pages in pieces, each with a [permit](super::pacing), so that the sync after it has little left to write.
+//!
+//! The kernel reports a writeback error once to each open file, and a waiting `sync_file_range` counts as such a report: the next
+//! `fdatasync` of that descriptor would succeed. So a wait opens a descriptor of its own, and its error takes the directory offline.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::pacing::{Permit, Work};
+use super::{DataFile, Disk, Operation};
+
+/// A piece ends at a multiple of this, so that few folios belong to two pieces.
+const ALIGNMENT: u64 = 64 << 10;
+
+struct Piece {
+    path: Arc<Path>,
+    range: Range<u64>,
+    _permit: Box<dyn Permit>,
+}
+
+/// The pieces that one thread has in flight. Dropping it waits for them.
+///
+/// It promises nothing: a sync must follow, which reports any error. Without a pacer, and during shutdown, it only starts the writeback.
+pub(crate) struct Writeback<'a> {
+    disk: &'a Disk,
+    work: Work,
+    in_flight: VecDeque<Piece>,
+}
+
+impl<'a> Writeback<'a> {
+    pub(crate) fn new(disk: &'a Disk, work: Work) -> Writeback<'a> {
+        Writeback { disk, work, in_flight: VecDeque::new() }
+    }
+
+    /// Writes back what was written through `file` so far.
+    pub(crate) fn add(&mut self, topic: &str, file: &DataFile) {
+        let end = file.unwritten().end;
+        while let left @ 1.. = end.saturating_sub(file.unwritten().start) {
+            let permit = self.admit(topic, left);
+            // Another thread may have written some of it meanwhile.
+            let start = file.unwritten().start.min(end);
+            let until = permit.as_ref().map_or(end, |permit| start + permit.wait());
+            let range = start..if until >= end { end } else { (until - until % ALIGNMENT).max(start + 1) };
+            if !range.is_empty() {
+                file.start_writeback(range.clone());
+                self.in_flight.extend(permit.map(|_permit| Piece { path: Arc::clone(file.path()), range, _permit }));
+            }
+        }
+    }
+
+    /// Writes back a whole file that can be rebuilt, if it exists.
+    pub(crate) fn add_path(&mut self, topic: &str, path: &Path) {
+        if let Ok(file) = self.disk.open_read(path) {
+            file.note_write(0..file.len().unwrap_or(0));
+            self.add(topic, &file);
+        }
+    }
+
+    /// Runs `change` as one piece. It may change a few directory entries and inodes.
+    pub(crate) fn run<T>(&mut self, topic: &str, change: impl FnOnce() -> T) -> T {
+        let _permit = self.admit(topic, 1);
+        change()
+    }
+
+    /// Waits for all pieces.
+    pub(crate) fn finish(&mut self) {
+        while self.finish_oldest() {}
+    }
+
+    fn admit(&mut self, topic: &str, bytes: u64) -> Option<Box<dyn Permit>> {
+        let permit = self.disk.pacer()?.request(self.work, topic, bytes);
+        while !permit.is_admitted() && self.finish_oldest() {}
+        permit.wait();
+        Some(permit)
+    }
+
+    fn finish_oldest(&mut self) -> bool {
+        let Some(piece) = self.in_flight.pop_front() else { return false };
+        let (disk, path) = (self.disk, &*piece.path);
+        // If the file was renamed or removed, or descriptors are short, the sync waits instead.
+        if let Ok(file) = disk.open_read(path) {
+            let _ =
+                disk.change(Operation::Sync, path, || disk.system.await_writeback(file.as_file(), path, piece.range));
+        }
+        true
+    }
+}
+
+impl Drop for Writeback<'_> {
+    fn drop(&mut self) {
+        self.finish();
+    }
+}
