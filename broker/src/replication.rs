@@ -79,6 +79,7 @@
 //!   (`docs/settings.md`) is checked.
 
 mod assigned;
+mod bulk_topics;
 mod corruption;
 mod fetcher;
 mod fetchers;

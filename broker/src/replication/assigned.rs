@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
+use uuid::Uuid;
 
 use super::round::{Followed, Key};
 use crate::partition::{DirHandle, Partition, Rechecks};
@@ -24,26 +25,31 @@ pub(super) enum Move {
     Reconfigured,
     /// The replica has started or finished catching up.
     To(Traffic),
+    /// A response has shown that the partition's whole topic is [bulk](super::bulk_topics).
+    Bulk,
 }
 
-/// The class of a fetcher. Replicas that are far behind have their own fetchers, so that their large responses delay no replica
-/// that producers wait for.
+/// The class of a fetcher. Heavy topics, and replicas that are far behind, have their own fetchers, so that their large responses
+/// delay no other replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) enum Traffic {
     #[default]
     InSync,
+    /// In-sync replicas of the [bulk topics](super::bulk_topics) in this lane.
+    Bulk(u8),
     CatchUp,
     /// In-sync replicas of diskless topics, whose rounds wait for downloads.
     Diskless,
 }
 
 impl Traffic {
-    /// Chooses between `InSync` and `Diskless` by the current settings of `partition`. `CatchUp` stays unchanged.
+    /// Chooses `Diskless` or another class by the current settings of `partition`. `CatchUp` stays unchanged.
     pub(super) fn of(self, partition: &Partition) -> Traffic {
         match self {
             Traffic::CatchUp => Traffic::CatchUp,
             _ if partition.is_diskless() => Traffic::Diskless,
-            _ => Traffic::InSync,
+            Traffic::Diskless => Traffic::InSync,
+            other => other,
         }
     }
 }
@@ -80,6 +86,14 @@ impl Assigned {
         if let Some((_, report_move)) = self.home.as_ref().filter(|_| may_move) {
             // Sending fails only during shutdown.
             let _ = report_move.send((key, Move::To(traffic)));
+        }
+    }
+
+    /// Reports that a response had much of this topic.
+    pub(super) fn report_bulk(&self, topic: Uuid) {
+        if let Some((_, report_move)) = &self.home {
+            // Sending fails only during shutdown.
+            let _ = report_move.send(((topic, 0), Move::Bulk));
         }
     }
 

@@ -29,7 +29,7 @@ use super::recovery::NewRecords;
 use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
 use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult, Truncation};
 use super::session::{Ask, FetchSession};
-use super::{FETCH_VERSION, silence};
+use super::{FETCH_VERSION, bulk_topics, silence};
 use crate::broker::Broker;
 use crate::diskless::follower::Downloader;
 use crate::errors::reason;
@@ -508,11 +508,36 @@ impl Fetcher {
         silence::report(&self.broker, self.leader, false);
         self.session.answered(response.session_id);
         let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
+        self.report_bulk(&response);
         let for_threads = self.take_inline(response, now, now_ms);
         if !for_threads.is_empty() {
             self.take_on_threads(for_threads, now_ms).await;
         }
         self.progress.tell(now);
+    }
+
+    /// Reports the topics that have much in this response. If they are about to leave this fetcher, it does not wait for their syncs.
+    fn report_bulk(&mut self, response: &FetchResponse) {
+        for topic in bulk_topics::in_response(response) {
+            self.assigned.report_bulk(topic);
+            match self.assigned.traffic {
+                Traffic::InSync => {
+                    let parts =
+                        response.responses.iter().filter(|it| it.topic_id == topic).flat_map(|it| &it.partitions);
+                    for data in parts {
+                        self.replicas
+                            .get(&(topic, data.partition_index))
+                            .into_iter()
+                            .for_each(|it| it.has_slow_sync = true);
+                    }
+                }
+                Traffic::CatchUp => {
+                    let handle = self.assigned.dir_handle(self.broker.dir_handles());
+                    handle.inspect(|handle| handle.bulk_io.note_background_work("a catch-up"));
+                }
+                Traffic::Bulk(_) | Traffic::Diskless => {}
+            }
+        }
     }
 
     /// Handles the partitions that need not wait for the disk, and returns the others.

@@ -2,7 +2,7 @@
 //!
 //! A round waits for the syncs of its partitions, so each log directory has its own fetchers.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +10,10 @@ use std::time::Duration;
 use jackdaw_broker_core::controller::log_election::locate;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use uuid::Uuid;
 
 use super::assigned::{Assigned, DirId, Move, Traffic, dir_of};
+use super::bulk_topics::BulkTopics;
 use super::fetcher::Fetcher;
 use super::round::{FetcherToken, Followed, Key, LastLoggedFailure};
 use crate::broker::Broker;
@@ -26,7 +28,8 @@ struct Fetchers {
     broker: Arc<Broker>,
     throttle: Arc<Throttle>,
     by_place: HashMap<FetcherId, Arc<Assigned>>,
-    places: HashMap<Key, FetcherId>,
+    places: BTreeMap<Key, FetcherId>,
+    bulk: BulkTopics,
     /// The value of `num.replica.fetchers` that the current assignment uses.
     count: usize,
     tasks: JoinSet<()>,
@@ -38,7 +41,7 @@ struct Fetchers {
     return_at: Duration,
 }
 
-/// How often `num.replica.fetchers` is checked for a change.
+/// How often `num.replica.fetchers` is checked for a change, and bulk topics for having become quiet.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// Moving a partition interrupts both fetchers, so the replicas that catch up within this time return to their in-sync fetchers
@@ -64,6 +67,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
             _ = broker.pause(LOOK_EVERY) => Vec::new(),
         };
         fetchers.spread(broker.config().num_replica_fetchers);
+        fetchers.bulk.take_quiet(broker.clock.monotonic()).into_iter().for_each(|topic| fetchers.relocate_topic(topic));
         for (partition, task) in tasks {
             fetchers.assign(partition, task);
         }
@@ -82,7 +86,8 @@ impl Fetchers {
             broker,
             throttle: Arc::default(),
             by_place: HashMap::new(),
-            places: HashMap::new(),
+            places: BTreeMap::new(),
+            bulk: BulkTopics::default(),
             tasks: JoinSet::new(),
         }
     }
@@ -106,11 +111,32 @@ impl Fetchers {
             Traffic::InSync if state.is_some_and(|(_, it)| !it.isr.contains(&self.broker.node_id())) => {
                 Traffic::CatchUp
             }
-            traffic => traffic,
+            traffic => self.by_volume(traffic, partition),
         }
     }
 
+    /// Chooses between `InSync` and `Bulk`. Any other class stays unchanged.
+    fn by_volume(&self, traffic: Traffic, partition: &Partition) -> Traffic {
+        match traffic {
+            Traffic::InSync | Traffic::Bulk(_) => {
+                self.bulk.lane(partition.topic_id()).map_or(Traffic::InSync, Traffic::Bulk)
+            }
+            other => other,
+        }
+    }
+
+    fn relocate_topic(&mut self, topic: Uuid) {
+        let keys = Vec::from_iter(self.places.range((topic, 0)..=(topic, i32::MAX)).map(|(key, _)| *key));
+        keys.into_iter().for_each(|key| self.relocate(key, Move::Reconfigured));
+    }
+
     fn note_move(&mut self, key: Key, cause: Move) {
+        if cause == Move::Bulk {
+            if self.bulk.note(key.0, self.broker.clock.monotonic()) {
+                self.relocate_topic(key.0);
+            }
+            return;
+        }
         if cause == Move::To(Traffic::CatchUp) {
             self.caught_up.remove(&key);
         }
@@ -135,7 +161,8 @@ impl Fetchers {
         let Some(assigned) = self.by_place.get(&old) else { return };
         let Some(partition) = assigned.partition(&key) else { return };
         let traffic = if let Move::To(traffic) = cause { traffic } else { old.3 };
-        let place = (old.0, dir_of(&partition), self.index_of(&key), traffic.of(&partition));
+        let place =
+            (old.0, dir_of(&partition), self.index_of(&key), self.by_volume(traffic.of(&partition), &partition));
         if place != old
             && let Some(followed) = assigned.take(&key)
         {

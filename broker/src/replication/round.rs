@@ -185,7 +185,7 @@ pub(super) fn is_small(response: &FetchResponse) -> bool {
     response.responses.iter().flat_map(|topic| &topic.partitions).map(record_bytes).sum::<usize>() <= SMALL_BYTES
 }
 
-fn record_bytes(data: &PartitionData) -> usize {
+pub(super) fn record_bytes(data: &PartitionData) -> usize {
     data.records.as_ref().map_or(0, |records| records.len())
 }
 
