@@ -151,7 +151,7 @@ impl Disk {
     pub(crate) fn remove_replaced_files(&self) -> bool {
         let claims = std::mem::take(&mut *self.claims.replacing.lock());
         if !claims.is_empty() {
-            self.empty_trash(None);
+            self.empty_trash(None, true);
         }
         !claims.is_empty()
     }
