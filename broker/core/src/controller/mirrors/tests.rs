@@ -20,6 +20,7 @@ const LIMITS: MemoryLimits = MemoryLimits {
     metadata_bytes_per_type: 1 << 30,
     partitions_per_broker: 10_000,
     response_bytes: 0,
+    unflushed_bytes: 0,
 };
 
 /// A cluster of three brokers. Its mirror is named `m`.
