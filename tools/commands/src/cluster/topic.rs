@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::{ArgGroup, Args};
 use jackdaw_admin::elections::{self, Overview, Status};
-use jackdaw_client::{Client, Topic, escape, pattern};
+use jackdaw_admin::members;
+use jackdaw_client::{Client, ClientError, Topic, escape, pattern};
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
 use serde_json::{Value, json};
@@ -162,6 +163,12 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
     let changed = moves::elect(client, election, Some(&due), report.tally()).await?;
     changed.iter().try_for_each(|partition| report.entry(entry(partition, "elected")))?;
     report.say(format!("elected leaders of {} of {} partitions", changed.len(), due.len()))?;
+    if args.unclean
+        && !changed.is_empty()
+        && let Err(error) = complete_reassignments(client, &changed, report).await
+    {
+        output::complain(&format!("cannot check whether a reassignment awaits the new leaders: {error}"));
+    }
     if args.unclean && changed.len() < due.len() {
         let (topics, elected) = (client.topics().await?, BTreeSet::from_iter(&changed));
         let leader = |(topic, index): &(String, i32)| Some(topics.get(topic)?.partitions.get(index)?.leader);
@@ -175,6 +182,30 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
                 name = escape::last_argument(topic)
             )));
         }
+    }
+    Ok(())
+}
+
+/// The controller completes a reassignment when the ISR changes, which never happens if its only target replica was elected
+/// uncleanly. Repeating the reassignment completes it.
+async fn complete_reassignments(
+    client: &Client,
+    elected: &[(String, i32)],
+    report: &mut Report,
+) -> Result<(), ClientError> {
+    let (elected, mut repeated) = (BTreeSet::from_iter(elected), Vec::new());
+    for topic in members::reassignments(client).await?.topics {
+        for partition in &topic.partitions {
+            let key = (topic.name.to_string(), partition.partition_index);
+            let staying = partition.replicas.iter().filter(|id| !partition.removing_replicas.contains(id));
+            let target = Vec::from_iter(staying.map(|id| id.0));
+            if target.len() == 1 && elected.contains(&key) {
+                repeated.push((key.0, key.1, Some(target)));
+            }
+        }
+    }
+    if !repeated.is_empty() {
+        moves::reassign(client, &repeated, report.tally()).await?;
     }
     Ok(())
 }
