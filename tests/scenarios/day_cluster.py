@@ -110,12 +110,17 @@ class Cluster(ExitStack):
         self.nodes[node].wait(300)
 
     def adjust_ballast(self) -> None:
-        """Sizes a file on each small disk so that it and the records take 60 %. The broker's other files come on top."""
+        """Sizes a file on each small disk so that it and the records take 60 %. The broker's other files come on top.
+
+        The file never grows, because replaced segments keep their space for a while.
+        """
         for disk in self.disks.directories if self.is_small else []:
             size = max(int(SMALL_DISK_USED * shutil.disk_usage(disk).total) - log_bytes(disk, "*"), 1)
             with open(disk / "ballast", "ab") as ballast:
-                ballast.truncate(size)
-                os.posix_fallocate(ballast.fileno(), 0, size)
+                if ballast.tell():
+                    ballast.truncate(min(size, ballast.tell()))
+                else:
+                    os.posix_fallocate(ballast.fileno(), 0, size)
 
     def failed_writes(self, node: int) -> list[str]:
         """The counters of the errors that no change of leader explains, since the node's startup."""
