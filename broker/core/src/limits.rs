@@ -123,6 +123,13 @@ pub const PRODUCE_RUN_REQUESTS: usize = 256;
 /// Bytes of records of one connection that are appended together.
 pub const PRODUCE_RUN_BYTES: usize = 1024 * 1024;
 
+/// The bytes that a client's socket may queue in the kernel before it can send them, which a paused consumer keeps there. Bytes in
+/// flight do not count, so a long round trip lowers no rate. A lower limit would split more responses into several system calls.
+pub const UNSENT_SOCKET_BYTES: u32 = 768 * 1024;
+
+/// The estimated memory of one producer in one partition, in a hash map that has just doubled.
+pub const PRODUCER_ENTRY_BYTES: usize = 512;
+
 /// What the records of one batch may decompress to; `max.message.bytes` where that is more. Batches of more than
 /// [`UNPACKED_AT_ONCE_BYTES`] that get another codec are unpacked one at a time.
 pub const UNPACKED_BATCH_BYTES: usize = 128 * 1024 * 1024;

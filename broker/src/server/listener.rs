@@ -118,6 +118,10 @@ fn admit(stream: TcpStream, peer: SocketAddr, listener: &Arc<str>, broker: &Arc<
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%peer, %error, "cannot set TCP_NODELAY");
     }
+    // No budget counts the kernel's memory, and its own limit lets each paused consumer keep megabytes.
+    if let Err(error) = SockRef::from(&stream).set_tcp_notsent_lowat(limits::UNSENT_SOCKET_BYTES) {
+        tracing::debug!(%peer, %error, "cannot set TCP_NOTSENT_LOWAT");
+    }
     let serving = broker.serving(listener);
     let (local, listener, authenticated) = (plain(local), listener.clone(), OnceLock::new());
     let (login, worked) = (broker.authentication.login(&listener, id), Worked::default());

@@ -191,3 +191,30 @@ fn a_small_request_never_takes_gigabytes() {
     }
     serves(&mut broker);
 }
+
+#[test]
+fn paused_consumers_keep_less_than_a_mib_each_in_the_kernel() {
+    const CONSUMERS: usize = 4;
+    let broker = Options::new().set("log.write.caching", true).start();
+    let mut client = broker.client();
+    requests::create_topic(&mut client, "orders", 1);
+    let batch = large_record().bytes();
+    (0..10).for_each(|_| assert_eq!(requests::produce_bytes(&mut client, "orders", 0, batch.clone()).error_code, 0));
+    let mut fetch = requests::fetch_request("orders", 0, 0, 0, 1).with_max_bytes(i32::MAX);
+    fetch.topics[0].partitions[0].partition_max_bytes = i32::MAX;
+    let mut consumers = [(); CONSUMERS].map(|()| broker.client());
+    let ids = consumers.each_mut().map(|consumer| consumer.send(FETCH, &fetch));
+    // The lengths of the send queues of the broker's connections that are not empty.
+    let queues = || {
+        let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
+        let rows = table.lines().map(|line| Vec::from_iter(line.split_whitespace()));
+        let own = rows.filter(|row| row[1].ends_with(&format!(":{:04X}", broker.port())) && row[3] == "01");
+        Vec::from_iter(own.map(|row| usize::from_str_radix(&row[4][..8], 16).unwrap()).filter(|bytes| *bytes > 0))
+    };
+    broker.wait_for("the responses", || queues().len() == CONSUMERS);
+    settled_kib(&broker);
+    assert!(queues().iter().all(|bytes| *bytes < MIB), "{:?}", queues());
+    for (consumer, id) in consumers.iter_mut().zip(ids) {
+        assert_eq!(requests::fetched(&consumer.recv::<FetchRequest>(FETCH, id)).len(), 10 * batch.len());
+    }
+}

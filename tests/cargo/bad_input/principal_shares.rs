@@ -146,7 +146,7 @@ fn first_batch(producer_id: usize) -> Batch {
 #[test]
 fn a_flood_of_producers_does_not_block_the_busy_partition_of_another_principal() {
     // The limit holds 682 producers. With 20 logs, few are reserved for each.
-    let (broker, [mut alice, mut bob]) = start(&[("producer.state.max.bytes", "262144")]);
+    let (broker, [mut alice, mut bob]) = start(&[("producer.state.max.bytes", "349184")]);
     requests::add_partitions(&mut alice, "alice", 19);
     let produce =
         |client: &mut Client, topic, id| requests::produce_bytes(client, topic, 0, first_batch(id).bytes()).error_code;

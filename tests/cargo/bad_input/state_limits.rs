@@ -301,7 +301,7 @@ fn producer_ids(client: &mut Client, topics: &[&str]) -> Vec<i64> {
 #[test]
 fn a_flood_of_producers_is_rejected_and_evicts_no_active_one() {
     // The limit holds 170 producers.
-    let mut broker = start_capped(options().set("producer.state.max.bytes", 65_536));
+    let mut broker = start_capped(options().set("producer.state.max.bytes", 170 * 512));
     let mut client = broker.client();
     requests::create_topic(&mut client, "flooded", 1);
     requests::create_topic(&mut client, "quiet", 1);
@@ -334,7 +334,7 @@ fn idle_producers_are_evicted_and_open_transactions_are_not() {
     broker.stop();
     // The limit holds 170 producers.
     broker.start_again_with(
-        options().set("producer.state.max.bytes", 65_536).set("producer.id.expiration.check.interval.ms", 100),
+        options().set("producer.state.max.bytes", 170 * 512).set("producer.id.expiration.check.interval.ms", 100),
     );
     broker.wait_for_log("evicted idle producers");
     let mut client = broker.client();

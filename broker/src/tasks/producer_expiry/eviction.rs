@@ -17,8 +17,6 @@ use crate::budgets::NEARLY_FULL;
 use crate::partition::new_producers::Capacity;
 use crate::tasks::disk_round;
 
-/// One producer in one partition, with the spare capacity of its hash map.
-const ENTRY_BYTES: usize = 384;
 /// A producer is active for this long after a write. By default, librdkafka retries a batch for five minutes, and Java for two.
 const ACTIVE_MS: i64 = 300_000;
 /// No producer counts as idle for this long after startup, when retries are likely and only record timestamps are known. It is
@@ -50,7 +48,7 @@ pub(super) async fn run(broker: &Arc<Broker>) {
     let startup_ms = STARTUP_MS.min(broker.config().producer_id_expiration_check_interval_ms);
     let started_at_ms = broker.clock.coarse_ms() + startup_ms;
     loop {
-        let limit = broker.config().memory.producer_bytes / ENTRY_BYTES;
+        let limit = broker.config().memory.producer_bytes / limits::PRODUCER_ENTRY_BYTES;
         let is_starting = broker.clock.coarse_ms() < started_at_ms;
         let (active, _) = broker.new_producers.usage();
         let is_current = |scan: &Scan| {
