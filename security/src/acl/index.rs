@@ -15,6 +15,14 @@ use super::trie::Trie;
 use super::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use crate::principal::{Principal, USER};
 
+// The estimated memory of the levels of the index, without their names. A trie may need an inner node for each entry.
+const PRINCIPAL_BYTES: usize = 576;
+const RULED_PATTERN_BYTES: usize = 336;
+const GRANTED_PATTERN_BYTES: usize = 432;
+/// The first node of a map of hosts.
+const HOSTS_BYTES: usize = 576;
+const HOST_BYTES: usize = 192;
+
 /// Operations that rules allow and that they forbid, as sets of [`Operation::bit`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rights {
@@ -118,6 +126,12 @@ impl ByHost {
         self.everywhere.acls.is_empty() && self.at.is_empty()
     }
 
+    /// The estimated memory of the entry for the pattern `name`.
+    fn bytes(&self, name: &str) -> usize {
+        let hosts = if self.at.is_empty() { 0 } else { HOSTS_BYTES + HOST_BYTES * self.at.len() };
+        if self.is_empty() { 0 } else { GRANTED_PATTERN_BYTES + name.len() + hosts }
+    }
+
     fn rights(&self, host: IpAddr) -> Rights {
         let mut rights = self.everywhere.rights;
         if let Some(of_host) = self.at.get(&host) {
@@ -183,6 +197,7 @@ pub struct Index {
     everybody: Granted,
     /// The number of ACLs of each pattern.
     ruled: [Patterns<usize>; TYPES],
+    bytes: usize,
 }
 
 fn place(resource_type: ResourceType) -> usize {
@@ -200,13 +215,13 @@ impl Index {
 
     /// Adds an ACL. One that is added twice applies until it is removed twice.
     pub fn insert(&mut self, acl: &Arc<Acl>) {
-        self.ruled[place(acl.resource_type)].update(acl, |count| *count.get_or_insert(0) += 1);
+        self.count(acl, |count| count + 1);
         self.update(acl, |acls| acls.push(acl.clone()));
     }
 
     /// Removes an ACL, which must have been added.
     pub fn remove(&mut self, acl: &Acl) {
-        self.ruled[place(acl.resource_type)].update(acl, |count| *count = count.filter(|n| *n > 1).map(|n| n - 1));
+        self.count(acl, |count| count.saturating_sub(1));
         self.update(acl, |acls| {
             if let Some(at) = acls.iter().position(|known| **known == *acl) {
                 acls.remove(at);
@@ -214,11 +229,29 @@ impl Index {
         });
     }
 
+    /// The estimated memory of the index, without that of the ACLs. It depends on how many of them share a principal or a pattern.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Changes the number of ACLs with the pattern of `acl`.
+    fn count(&mut self, acl: &Acl, change: fn(usize) -> usize) {
+        let bytes = |count: &Option<usize>| count.map_or(0, |_| RULED_PATTERN_BYTES + acl.resource.len());
+        self.ruled[place(acl.resource_type)].update(acl, |count| {
+            self.bytes -= bytes(count);
+            *count = Some(change(count.unwrap_or(0))).filter(|count| *count > 0);
+            self.bytes += bytes(count);
+        });
+    }
+
     /// Changes the list of ACLs with the principal, pattern and host of `acl`, and drops the levels that become empty.
     fn update(&mut self, acl: &Acl, change: impl FnOnce(&mut Vec<Arc<Acl>>)) {
         let apply = |granted: &mut Granted| {
             granted[place(acl.resource_type)].update(acl, |slot| {
-                Arc::make_mut(slot.get_or_insert_default()).update(&acl.host, change);
+                let by_host = Arc::make_mut(slot.get_or_insert_default());
+                self.bytes -= by_host.bytes(&acl.resource);
+                by_host.update(&acl.host, change);
+                self.bytes += by_host.bytes(&acl.resource);
                 slot.take_if(|by_host| by_host.is_empty());
             });
         };
@@ -226,9 +259,13 @@ impl Index {
             return apply(&mut self.everybody);
         }
         let known = self.principals.remove_with_key(&acl.principal);
+        let (was_known, principal_bytes) =
+            (known.is_some(), PRINCIPAL_BYTES + acl.principal.kind.len() + acl.principal.name.len());
         let (principal, mut granted) = known.unwrap_or_else(|| (Arc::new(acl.principal.clone()), Arc::default()));
         apply(Arc::make_mut(&mut granted));
+        self.bytes -= if was_known { principal_bytes } else { 0 };
         if !granted.iter().all(Patterns::is_empty) {
+            self.bytes += principal_bytes;
             self.principals.insert(principal, granted);
         }
     }

@@ -1,9 +1,11 @@
-//! What an operation allocates does not grow with the state that it leaves alone.
+//! What an operation allocates does not grow with the state that it leaves alone, and budgets are charged what is allocated.
 //!
 //! The allocator counts for each thread, so a test measures only work on its own thread.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+mod charges;
+mod large_batches;
 mod metadata_changes;
 mod metadata_responses;
 

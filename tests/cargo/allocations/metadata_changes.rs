@@ -22,15 +22,15 @@ use crate::Cost;
 const CHANGES: usize = 20;
 
 /// A node's state machine, with the readers that keep its previous state alive.
-struct Node {
+pub(crate) struct Node {
     machine: MetadataMachine,
-    published: Image,
+    pub(crate) published: Image,
     quotas: Quotas,
     config: Config,
 }
 
 impl Node {
-    fn with(records: impl Iterator<Item = Record>) -> Node {
+    pub(crate) fn with(records: impl Iterator<Item = Record>) -> Node {
         let (machine, mut config) = (MetadataMachine::new(Arc::default()), Config::default());
         config.memory.metadata_bytes_per_type = usize::MAX;
         let mut node = Node { machine, published: Image::default(), quotas: Quotas::new(&config), config };
@@ -39,7 +39,7 @@ impl Node {
     }
 
     /// Checks, applies and publishes one command.
-    fn commit(&mut self, records: &[Record]) {
+    pub(crate) fn commit(&mut self, records: &[Record]) {
         let decided_on = self.machine.catalog();
         growth::check(decided_on.image(), records, &self.config.memory).unwrap();
         let reply = self.machine.apply(At::default(), command(decided_on.image().version, records));
@@ -67,7 +67,7 @@ fn assert_adding_is_flat(entry: impl Fn(usize) -> Record) {
     assert_flat(&entry, |n| vec![entry(100_000 + n)]);
 }
 
-fn id(n: usize) -> Uuid {
+pub(crate) fn id(n: usize) -> Uuid {
     Uuid::from_u128((n as u128 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
 }
 
@@ -75,7 +75,7 @@ fn configs(name: &str, value: usize) -> Configs {
     Configs::from([(name.to_owned(), value.to_string())])
 }
 
-fn topic(n: usize) -> Record {
+pub(crate) fn topic(n: usize) -> Record {
     let (name, configs) = (format!("team.topic_{n}"), configs("max.message.bytes", n));
     Record::TopicCreated { name, id: id(n), assignments: vec![vec![1, 2, 3]; 2], configs }
 }
@@ -85,11 +85,11 @@ fn shrunk(topic: usize, partition: i32) -> Record {
     Record::PartitionChanged { id: id(topic), partition, state }
 }
 
-fn access(change: AccessChange) -> Record {
+pub(crate) fn access(change: AccessChange) -> Record {
     Record::AccessChanged { change }
 }
 
-fn acl(n: usize, pattern: PatternType, resource: usize, user: usize, host: String) -> Record {
+pub(crate) fn acl(n: usize, pattern: PatternType, resource: usize, user: usize, host: String) -> Record {
     let acl = Acl {
         resource_type: ResourceType::Topic,
         resource: format!("topic-{resource}"),

@@ -9,11 +9,12 @@
 //! `--nocapture` prints the cost of every case.
 //!
 //! Reading order: `scenario`, `sweep`, `observers`; then `template`, `shapes`, `wire`, `session` and `process`.
-//! `registry` tests the HTTP routes of the Schema Registry.
+//! `registry` tests the HTTP routes of the Schema Registry, and `charges` the estimates that the budgets rely on.
 
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 #![allow(clippy::disallowed_methods, reason = "a test reads files and has deadlines")]
 
+mod charges;
 mod observers;
 mod process;
 mod registry;
@@ -52,6 +53,7 @@ fn main() -> ExitCode {
         }
     }
     trials.push(Trial::test("SchemaRegistry", move || registry::test(Report::new("SchemaRegistry", is_verbose))));
+    trials.extend(charges::trials(is_verbose));
     assert!(scenarios.is_empty(), "these scenarios name no API: {:?}", scenarios.keys());
     libtest_mimic::run(&arguments, trials).exit_code()
 }

@@ -1,5 +1,5 @@
 //! Estimates of the memory that metadata entries use. The maps keep running totals of them, which `growth` compares with the
-//! limits.
+//! limits. `tests/cargo/allocations/charges.rs` compares them with the allocator.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +12,15 @@ use super::access::{DelegationToken, Limit, QuotaEntity, ScramCredential};
 use super::mirrors::Mirror;
 use super::persistent_map::Summary;
 
-/// The first node of a map that belongs to one entry.
-const MAP_BYTES: usize = 512;
+/// A node of a B-tree of strings, which is allocated for eleven entries.
+const MAP_BYTES: usize = 560;
+/// The shared key and value of an entry in a `PersistentMap`, and its part of a node.
+const ENTRY_BYTES: usize = 192;
+/// The overhead of a string's allocation.
+const TEXT_BYTES: usize = 24;
+/// The rule of one quota, and the first node of a user's rules for client ids.
+const RULE_BYTES: usize = 320;
+const CLIENT_RULES_BYTES: usize = 1152;
 
 /// The estimated bytes of all entries of a map.
 #[derive(Clone, Default)]
@@ -79,35 +86,40 @@ fn principal(principal: &Principal) -> usize {
     112 + principal.kind.len() + principal.name.len()
 }
 
-/// The index of the authorizer has two more copies of the resource name.
+/// Without its part of the authorizer's index, which counts its own memory.
 pub(super) fn acl(acl: &Acl) -> usize {
-    160 + 3 * acl.resource.len() + acl.host.len() + principal(&acl.principal)
+    352 + acl.resource.len() + acl.host.len() + principal(&acl.principal)
 }
 
 pub(super) fn credential(user: &str, credential: &ScramCredential) -> usize {
-    2 * MAP_BYTES + user.len() + credential.salt.len() + credential.stored_key.len() + credential.server_key.len()
+    3 * MAP_BYTES + user.len() + credential.salt.len() + credential.stored_key.len() + credential.server_key.len()
 }
 
-/// The keys of `limits` are a few fixed names.
+/// The keys of `limits` are a few fixed names. Each limit also has an entry in the broker's rules, with copies of the names.
 pub(super) fn quota(entity: &QuotaEntity, limits: &BTreeMap<String, Limit>) -> usize {
-    if limits.is_empty() { 0 } else { 2 * MAP_BYTES + entity.values().flatten().map(String::len).sum::<usize>() }
+    let names: usize = entity.values().flatten().map(String::len).sum();
+    let rule = RULE_BYTES + names + if entity.len() > 1 { CLIENT_RULES_BYTES } else { 0 };
+    if limits.is_empty() { 0 } else { 3 * MAP_BYTES + names + limits.len() * rule }
 }
 
 pub(super) fn token(token: &DelegationToken) -> usize {
-    256 + [&token.owner, &token.requester].into_iter().chain(&token.renewers).map(principal).sum::<usize>()
+    512 + [&token.owner, &token.requester].into_iter().chain(&token.renewers).map(principal).sum::<usize>()
 }
 
 pub(super) fn configs(configs: &BTreeMap<String, String>) -> usize {
-    configs.iter().map(|(key, value)| 32 + key.len() + value.len()).sum()
+    // After a split, a node may have only five entries.
+    let nodes = if configs.len() <= 11 { configs.len().min(1) } else { configs.len() / 5 + 1 };
+    nodes * MAP_BYTES + configs.iter().map(|(key, value)| 2 * TEXT_BYTES + key.len() + value.len()).sum::<usize>()
 }
 
 pub(super) fn mirror(name: &str, mirror: &Mirror) -> usize {
     let lists = [&mirror.bootstrap_servers, &mirror.source_brokers, &mirror.topic_patterns, &mirror.group_patterns];
-    let texts = lists.into_iter().flatten().chain(&mirror.released).map(|text| 32 + text.len());
-    MAP_BYTES + name.len() + mirror.source_cluster_id.len() + configs(&mirror.properties.0) + texts.sum::<usize>()
+    let texts =
+        lists.into_iter().flatten().chain(&mirror.released).map(|text| size_of::<String>() + TEXT_BYTES + text.len());
+    2 * MAP_BYTES + name.len() + mirror.source_cluster_id.len() + configs(&mirror.properties.0) + texts.sum::<usize>()
 }
 
 /// A resource that exists only while it has configs.
 pub(super) fn resource(name: &str, all: &BTreeMap<String, String>) -> usize {
-    if all.is_empty() { 0 } else { MAP_BYTES + name.len() + configs(all) }
+    if all.is_empty() { 0 } else { ENTRY_BYTES + name.len() + configs(all) }
 }

@@ -5,6 +5,7 @@
 //! any user can create, cannot block ACLs.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::access::{AccessChange, DelegationToken, QuotaEntity, ScramCredential};
 use super::footprint::{acl, configs, credential, mirror, quota, resource, token};
@@ -94,7 +95,7 @@ impl EntryType {
     fn total(self, image: &Image) -> usize {
         let access = &image.access;
         match self {
-            EntryType::Acl => access.acls.summary().bytes,
+            EntryType::Acl => access.acls.summary().bytes + access.acls.summary().index.bytes(),
             EntryType::Credential => access.scram.summary().0,
             EntryType::Quota => access.quotas.0.summary().0,
             EntryType::Token => access.tokens.summary().bytes,
@@ -191,6 +192,9 @@ pub fn check(image: &Image, records: &[Record], limits: &MemoryLimits) -> Result
             *sums = (sums.0 + removed, sums.1 + added);
         }
     }
+    if let Some((_, added)) = changes.get_mut(&EntryType::Acl) {
+        *added += index_growth(image, records);
+    }
     for (entry_type, (removed, added)) in changes.into_iter().filter(|(_, (removed, added))| added > removed) {
         let bytes = entry_type.total(image) + added - removed;
         if bytes > limit {
@@ -200,6 +204,18 @@ pub fn check(image: &Image, records: &[Record], limits: &MemoryLimits) -> Result
     let (existing, limit) = SharedLimit::Partitions.usage(image, limits);
     let partitions = existing + new_partitions;
     if new_partitions > 0 && partitions > limit { Err(OverLimit::Partitions { partitions, limit }) } else { Ok(()) }
+}
+
+/// The bytes that the new ACLs add to the authorizer's index. They depend on the principals and patterns that it already has.
+fn index_growth(image: &Image, records: &[Record]) -> usize {
+    let before = &image.access.acls.summary().index;
+    let mut after = before.clone();
+    for record in records {
+        if let Record::AccessChanged { change: AccessChange::AclCreated { acl, .. } } = record {
+            after.insert(&Arc::new(acl.clone()));
+        }
+    }
+    after.bytes() - before.bytes()
 }
 
 fn check_new_token(image: &Image, new: &DelegationToken, limit: usize) -> Result<(), OverLimit> {
