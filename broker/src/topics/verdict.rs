@@ -114,7 +114,7 @@ impl Hosting {
         }
         let verdict = match &log {
             Some((dir, log)) if !self.check_copy(image, id, (*dir, log), found) => Verdict::Suspect,
-            Some(_) if self.dirs.iter().any(|it| it.dir().is_suspect(&topic.name, index)) => Verdict::Suspect,
+            Some((dir, log)) if self.may_have_lost_records(image, id, (*dir, log), found) => Verdict::Suspect,
             Some(_) => Verdict::Intact,
             None if !is_held_by_others && !found.absent.is_empty() => {
                 tracing::error!(topic = %topic.name, partition = index, "the partition is offline: it is not in any available log directory");

@@ -96,6 +96,9 @@ impl Log {
         self.disk.check_open()?;
         self.check_here()?;
         while to.copy_from(self, LAST_CHUNK)? > 0 {}
+        // The journal does not wait for a moved log, so after a crash this one would seem to have lost its buffered records. A
+        // failure is harmless, because the copy has them.
+        let _ = writer.active.write_buffer();
         let active = to.segments.load().last().map_or(0, |segment| segment.base());
         if to.stored.recovery_point() < active {
             // Rare: the copy has rolled a segment since its recovery point was checkpointed, so it is flushed here while appends

@@ -83,6 +83,11 @@ impl Copies {
         self.id == id || self.next == Some(id) || id > self.latest()
     }
 
+    /// Whether the copy `kept` has replaced all others of the `found` ones. What those have lost is then no loss.
+    pub fn supersedes_others(self, kept: i64, found: &[i64]) -> bool {
+        kept >= self.latest() && found.len() > 1 && found.iter().filter(|id| **id >= kept).eq([&kept])
+    }
+
     /// One side of an interrupted move is current only if the other side was compared with it, or cannot have been lost.
     pub fn verdict(self, found: Findings<'_>) -> Verdict {
         let is_found = |id: i64| id == found.kept || found.others.contains(&id);

@@ -79,6 +79,22 @@ impl Hosting {
         true
     }
 
+    /// Whether recovery has found records missing in the log of the `dir`-th directory, or in another copy that may be current.
+    pub(super) fn may_have_lost_records(
+        &self,
+        image: &Image,
+        id: PartitionId,
+        (dir, log): (usize, &Log),
+        found: &FoundLogs,
+    ) -> bool {
+        let is_suspect = |dir: usize| self.dirs[dir].dir().is_suspect(log.topic(), log.partition());
+        let supersedes_others = || {
+            let ids = copy_ids::of(image, self.node_id, id).zip(log.read_copy_id().ok());
+            ids.is_some_and(|(recorded, kept)| recorded.supersedes_others(kept, found.other_copies(id)))
+        };
+        is_suspect(dir) || ((0..self.dirs.len()).any(is_suspect) && !supersedes_others())
+    }
+
     fn was_registered(&self, image: &Image, dir: &LogDir) -> bool {
         image
             .brokers

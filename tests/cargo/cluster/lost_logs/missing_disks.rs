@@ -212,6 +212,24 @@ fn copy_that_is_later_than_the_recovered_metadata_is_current() {
 }
 
 #[test]
+fn records_missing_in_the_copy_that_a_move_has_replaced_are_no_loss() {
+    let mut cluster = cluster_of(&[2]);
+    cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
+    let disk = add_disk(&mut cluster, &[2]);
+    let (first, saved) = (cluster.data_dir(2).to_owned(), disk.with_extension("saved"));
+    stop(&mut cluster, 2);
+    assert!(Command::new("cp").arg("-a").arg(first.join("orders-0")).arg(&saved).status().unwrap().success());
+    start(&mut cluster, 2);
+    move_orders(&cluster, &disk);
+    stop(&mut cluster, 2);
+    // As after a power failure before the old copy was removed, which then ends below its high watermark.
+    fs::rename(saved, first.join("orders-0")).unwrap();
+    fs::write(first.join("suspect-logs"), "0\n1\norders 0 0\n").unwrap();
+    start(&mut cluster, 2);
+    assert_no_loss(&cluster, &disk);
+}
+
+#[test]
 fn outdated_log_does_not_hide_the_loss_of_the_current_one() {
     let (mut cluster, disk) = cluster_with_orders_on_a_second_disk(&[2, 3]);
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=2"]);

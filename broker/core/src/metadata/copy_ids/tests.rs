@@ -123,3 +123,13 @@ fn stored_command_and_snapshot_of_format_7_are_read() {
     let snapshot = String::from_utf8(snapshot::encode(&image(&machine))).unwrap();
     assert!(snapshot.contains(&field), "{snapshot}");
 }
+
+#[test]
+fn only_the_latest_recorded_copy_supersedes_the_others() {
+    assert!(MOVING.supersedes_others(5, &[0, 5]) && Copies::of(5).supersedes_others(6, &[6, 5]));
+    // The source of a move; the only copy; one of two copies with the same id.
+    for (kept, found) in [(0, &[0, 5][..]), (5, &[5]), (5, &[5, 5])] {
+        assert!(!MOVING.supersedes_others(kept, found), "{kept} of {found:?}");
+    }
+    assert!(!Copies::new(3, Some(5)).supersedes_others(3, &[3, 0]), "the other copy may have lost its id");
+}
