@@ -257,6 +257,39 @@ fn leader_epochs_that_retention_removed_before_a_crash_restored_their_segment_ar
 }
 
 #[test]
+fn segments_that_an_interrupted_compaction_has_removed_are_not_lost() {
+    let (mut broker, bases) = with_segments("swapped");
+    let root = broker.data_dir().to_owned();
+    let file = |index: usize, suffix: &str| root.join(format!("swapped-0/{:020}.{suffix}", bases[index]));
+    std::fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
+    for index in [0, 1] {
+        std::fs::rename(file(index, "log"), file(index, "log.cleaned")).unwrap();
+        verify(&root).expect(1);
+        std::fs::rename(file(index, "log.cleaned"), file(index, "log.swap")).unwrap();
+        verify(&root).expect(0);
+        std::fs::rename(file(index, "log.swap"), file(index, "log")).unwrap();
+    }
+    std::fs::rename(file(0, "log"), file(0, "log.swap")).unwrap();
+    broker.start_again();
+    assert!(broker.stop().success());
+    verify(&root).expect(0);
+}
+
+#[test]
+fn the_unsynced_snapshot_of_a_move_is_no_corruption_after_a_crash() {
+    let mut broker = broker_with("moved", 3);
+    assert!(broker.stop().success());
+    let root = broker.data_dir().to_owned();
+    std::fs::write(root.join(format!("moved-0/{:020}.snapshot", 3)), "").unwrap();
+    verify(&root).expect(1);
+    std::fs::remove_file(root.join(".kafka_cleanshutdown")).unwrap();
+    verify(&root).expect(0);
+    broker.start_again();
+    assert!(broker.stop().success());
+    verify(&root).expect(0);
+}
+
+#[test]
 fn a_missing_first_segment_is_reported() {
     let (broker, bases) = with_segments("orders");
     std::fs::remove_file(broker.data_dir().join(format!("orders-0/{:020}.log", 0))).unwrap();

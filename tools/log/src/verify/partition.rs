@@ -59,6 +59,7 @@ fn look(
 ) -> Result<(), FileError> {
     let files = crate::journal::list(&entry.path)?;
     let mut segments: Vec<(i64, &Entry)> = Vec::new();
+    let swaps = Vec::from_iter(files.iter().filter_map(|file| swap_base(&file.name)));
     for file in files.iter().filter(|file| !file.is_dir) {
         match FileKind::of(&file.name) {
             FileKind::Segment { base } => segments.push((base, file)),
@@ -86,6 +87,7 @@ fn look(
         last_epoch: -1,
         has_producers: false,
         is_compacted: context.cleaned.contains_key(&key),
+        swaps,
         gaps: Vec::new(),
         last_base: 0,
         was_damaged: false,
@@ -104,7 +106,7 @@ fn look(
     Ok(())
 }
 
-/// After a crash, a file above the recovery point may be incomplete. That is no corruption if recovery rebuilds it.
+/// After a crash, a file that was not synced may be incomplete. That is no corruption if recovery rebuilds it.
 fn excuse_unsynced_files(report: &mut PartitionReport, segments: &[(i64, &Entry)], recovery_point: i64) {
     let is_unsynced =
         |base: i64| segments.iter().find(|(next, _)| *next > base).is_none_or(|(next, _)| *next >= recovery_point);
@@ -113,15 +115,23 @@ fn excuse_unsynced_files(report: &mut PartitionReport, segments: &[(i64, &Entry)
             FileKind::OffsetIndex { base } | FileKind::TimeIndex { base } | FileKind::TxnIndex { base } => {
                 is_unsynced(base)
             }
-            FileKind::ProducerSnapshot { offset } => offset >= recovery_point,
+            // Recovery removes a snapshot within a segment, such as the one that a move writes without a sync.
+            FileKind::ProducerSnapshot { offset } => {
+                offset >= recovery_point || !segments.iter().any(|(base, _)| *base == offset)
+            }
             FileKind::PartitionMetadata => recovery_point == 0,
             _ => false,
         };
         if is_rebuilt {
             finding.kind = Kind::Note;
-            finding.what.push_str("; it is above the recovery point, so recovery rebuilds it");
+            finding.what.push_str("; it may never have been synced, so recovery rebuilds it");
         }
     }
+}
+
+/// The base offset of a compacted segment that the next startup swaps in.
+fn swap_base(name: &str) -> Option<i64> {
+    if let FileKind::Segment { base } = FileKind::of(name.strip_suffix(".swap")?) { Some(base) } else { None }
 }
 
 fn leftover(suffix: &str) -> &'static str {
@@ -171,6 +181,8 @@ struct Walk<'a> {
     has_producers: bool,
     /// Whether compaction has been here, by the cleaner's own word or by what it leaves.
     is_compacted: bool,
+    /// The base offsets of the outputs of interrupted compactions. The segments that they replace may be removed already.
+    swaps: Vec<i64>,
     gaps: Vec<Gap>,
     last_base: i64,
     /// Whether the last segment was: then the gap behind it is told.
@@ -353,6 +365,7 @@ impl Walk<'_> {
         let marked = files.iter().filter_map(|file| start_marker_base(&file.name).filter(|_| file.path.exists())).max();
         if let Some((start, (first, file))) = marked.map(|base| base.max(self.log_start)).zip(segments.first())
             && start < *first
+            && !self.swaps.iter().any(|base| *base <= start)
         {
             let text = format!("no segment contains offsets {start} to {}, before this one", first - 1);
             self.report.damage(&file.path, None, text);
@@ -368,7 +381,9 @@ impl Walk<'_> {
         for Gap { previous_base, offsets, next_segment: path } in std::mem::take(&mut self.gaps) {
             let text = format!("no segment contains offsets {} to {}, before this one", offsets.start, offsets.end - 1);
             let lacks_segment = listed.iter().any(|base| (previous_base + 1..offsets.end).contains(base));
-            if self.is_compacted {
+            if self.swaps.iter().any(|base| (previous_base..offsets.end).contains(base)) {
+                self.report.note(&path, format!("{text}: an interrupted compaction replaces them"));
+            } else if self.is_compacted {
                 self.report.note(&path, format!("{text}: compaction may have removed all of them"));
             } else if self.may_be_unsynced(offsets.start) && !lacks_segment {
                 self.report.note(&path, format!("{text}: they were never synced, so recovery truncates the log there"));
