@@ -97,6 +97,29 @@ fn a_log_for_which_there_was_no_descriptor_is_compacted_when_there_is_one() {
 }
 
 #[test]
+fn a_log_without_disk_space_is_uncleanable_until_it_no_longer_needs_compaction() {
+    let (temp, mut options) = (tempfile::tempdir().unwrap(), LogDirOptions::new(1));
+    options.faults = Some(Arc::new(|_: Operation, path: &Path| {
+        if path.extension().is_some_and(|suffix| suffix == "cleaned") && !path.exists() {
+            Err(Errno::NOSPC.into())
+        } else {
+            Ok(())
+        }
+    }));
+    let (log, handle, cleaner) = dirty_log(temp.path(), options);
+    let uncleanable = || cleaner.stats.uncleanable_partitions.load(Ordering::Relaxed);
+    for _ in 0..2 {
+        let due = cleaner.find_due(&HashSet::new()).pop().expect("it is retried");
+        assert!(!cleaner.clean(&due, &mut CleanerMemory::new(1 << 20, 0.9, 4096)));
+        assert_eq!(uncleanable(), 1);
+    }
+    log.update_config(LogConfig::default());
+    assert!(!cleaner.has_work());
+    assert_eq!(uncleanable(), 0);
+    handle.stop();
+}
+
+#[test]
 fn a_log_is_due_when_more_of_it_is_dirty_than_its_topic_allows() {
     let temp = tempfile::tempdir().unwrap();
     let (log, handle, cleaner) = dirty_log(temp.path(), LogDirOptions::new(1));

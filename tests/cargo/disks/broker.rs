@@ -160,7 +160,7 @@ fn fill(volume: &Volume) -> PathBuf {
 
 #[test]
 fn a_record_that_begins_a_segment_is_acknowledged_though_the_indexes_of_the_last_one_find_no_room() {
-    let mut volume = Volume::new(FileSystem::Ext4, 64);
+    let mut volume = Volume::new(FileSystem::Ext4, 128);
     let mut broker = Options::new().data_dir(&volume.path().join("data")).start();
     let mut client = broker.client();
     requests::create_topic_with(&mut client, TOPIC, 1, &[("segment.bytes", "8388608")]);

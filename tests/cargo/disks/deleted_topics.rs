@@ -13,7 +13,7 @@ fn start(volume: &Volume) -> Broker {
 }
 
 /// What a command prints to standard error.
-fn run(broker: &Broker, line: &str, code: i32) -> String {
+pub(crate) fn run(broker: &Broker, line: &str, code: i32) -> String {
     let mut command = Command::new(broker::binary());
     commands::run(command.args(line.split(' ')).args(["-b", &broker.address().to_string()]), "").expect(code).err
 }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that meets a surprise should stop right there")]
 #![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 
+mod background_space;
 mod balancer;
 mod broker;
 mod cluster;
@@ -11,6 +12,7 @@ mod deleted_topics;
 mod dirs;
 mod doctor;
 mod image;
+mod pacing;
 mod power;
 mod read_errors;
 

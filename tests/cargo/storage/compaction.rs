@@ -4,6 +4,7 @@ mod beside;
 mod cleaned;
 mod crash;
 mod indexes;
+mod large;
 mod lookups;
 mod overdue;
 mod random;
