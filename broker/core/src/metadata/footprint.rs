@@ -86,9 +86,10 @@ fn principal(principal: &Principal) -> usize {
     112 + principal.kind.len() + principal.name.len()
 }
 
-/// Without its part of the authorizer's index, which counts its own memory.
+/// Without its part of the authorizer's index, which counts its own memory. 256 bytes are for the fragments of heap that
+/// its many small allocations keep resident.
 pub(super) fn acl(acl: &Acl) -> usize {
-    352 + acl.resource.len() + acl.host.len() + principal(&acl.principal)
+    608 + acl.resource.len() + acl.host.len() + principal(&acl.principal)
 }
 
 pub(super) fn credential(user: &str, credential: &ScramCredential) -> usize {
