@@ -15,8 +15,13 @@ use super::*;
 use crate::testing::{TestBroker, damage, on_full_disk};
 
 async fn broker_with(configs: &[(&str, &str)]) -> (TestBroker, Key, Followed) {
-    // The throttle applies as soon as the replica has left the ISR.
-    broker_and_topic(&[("follower.replication.throttled.rate", "1"), ("replica.lag.time.max.ms", "0")], configs).await
+    broker_and_topic(&[("follower.replication.throttled.rate", "1")], configs).await
+}
+
+/// A broker whose throttle applies as soon as the replica has left the ISR.
+async fn throttled_broker() -> (TestBroker, Key, Followed) {
+    let settings = [("replica.lag.time.max.ms", "0"), ("replica.fetch.wait.max.ms", "0")];
+    broker_and_topic(&settings, &[("follower.replication.throttled.replicas", "*")]).await
 }
 
 /// Starts a broker with `settings`, and creates a topic with `configs`.
@@ -206,7 +211,7 @@ fn leave_in_sync(broker: &TestBroker, followed: Followed) -> Followed {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_in_sync_is_held_up_by_no_throttle_though_its_leader_is_new() {
-    let (broker, key, own) = broker_with(&[("follower.replication.throttled.replicas", "*")]).await;
+    let (broker, key, own) = throttled_broker().await;
     let mut fetcher = fetcher_of(&broker, [(key, own.clone())]);
     assert!(!fetcher.is_throttled(&key));
     leave_in_sync(&broker, own);
@@ -215,7 +220,7 @@ async fn a_replica_in_sync_is_held_up_by_no_throttle_though_its_leader_is_new() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_has_everything_is_held_up_by_no_throttle() {
-    let (broker, key, own) = broker_with(&[("follower.replication.throttled.replicas", "*")]).await;
+    let (broker, key, own) = throttled_broker().await;
     let own = leave_in_sync(&broker, own);
     let mut fetcher = fetcher_of(&broker, [(key, own)]);
     let answer = |high_watermark| answer_for(key.0, high_watermark);
