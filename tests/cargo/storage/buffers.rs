@@ -203,7 +203,7 @@ fn a_listed_segment_that_is_missing_is_not_taken_for_an_undone_roll() {
     let node = Node::new(tiny());
     let log = node.log(0);
     ["first", &"x".repeat(900)].iter().for_each(|value| node.acknowledge(&log, value));
-    log.tend().unwrap();
+    log.seal_rolled().unwrap();
     std::fs::remove_file(data_files(log.path()).pop().unwrap()).unwrap();
     drop((log, node.dir));
     assert!(open(node.temp.path(), &node.config).is_suspect(TOPIC, 0));

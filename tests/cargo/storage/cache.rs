@@ -16,7 +16,7 @@ fn batch_with(bytes: usize) -> Batch {
 }
 
 /// A directory on a disk: tmpfs cannot evict pages.
-fn disk_temp() -> tempfile::TempDir {
+pub(crate) fn disk_temp() -> tempfile::TempDir {
     tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap()
 }
 

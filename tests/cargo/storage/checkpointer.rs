@@ -49,7 +49,8 @@ fn changed_logs_are_flushed_after_20_seconds_and_the_checkpointer_then_sleeps() 
     assert_eq!(dir.journal(&logs[..100]).left, [] as [usize; 0]);
     (0..8).for_each(|_| append_to_all(&logs[199..], &"rolls".repeat(180)));
     dir.set_time(Duration::from_secs(19));
-    assert!(dir.run_checkpointer().unwrap() && logs.iter().all(|log| log.needs_flush()));
+    assert!(dir.run_checkpointer().unwrap() && logs[..199].iter().all(|log| log.needs_flush()));
+    assert!(!logs[199].needs_flush(), "a roll makes a log due at once");
     dir.set_time(Duration::from_secs(20));
     assert!(!dir.run_checkpointer().unwrap() && !logs.iter().any(|log| log.needs_flush()));
     assert_eq!((dir.journal_used_and_total_bytes().0, disk.0.load(Ordering::Relaxed)), (0, 0));

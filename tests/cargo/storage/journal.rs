@@ -1,5 +1,7 @@
 //! The journal: what it has taken outlasts a power cut, and no start writes it into a file that it was not copied from.
 
+mod files;
+
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};

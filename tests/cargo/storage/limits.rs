@@ -1,10 +1,16 @@
 //! Many readers, many segments, many partitions.
 
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_protocol::records::{Batch, Codec};
-use jackdaw_storage::{LogConfig, LogDir};
+use jackdaw_storage::{FileSystem, LogConfig, LogDir, OpenMode};
+use rustix::io::Errno;
 
+use crate::support::faulty::System;
 use crate::support::*;
 use uuid::Uuid;
 
@@ -56,7 +62,7 @@ fn readers_beside_an_appender_never_see_a_torn_or_missing_batch() {
 }
 
 /// Memory maps and open files of this process that lie below `path`.
-fn held_of(path: &std::path::Path) -> (usize, usize) {
+fn held_of(path: &Path) -> (usize, usize) {
     let path = path.to_str().unwrap();
     let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
     let maps = maps.lines().filter(|line| line.contains(path) && line.contains(".log")).count();
@@ -165,6 +171,57 @@ fn a_checkpoint_syncs_no_log_while_closing_synced_files_is_enough() {
     dir.checkpoint().unwrap();
     assert!(held_of(temp.path()).1 <= 20);
     assert!(logs[..10].iter().all(|log| log.flushed_offset() == 0));
+}
+
+#[test]
+fn rolled_segments_stay_within_the_descriptor_budget() {
+    let temp = fast_temp();
+    let dir = open_with(temp.path(), &tiny(), |options| options.descriptor_budget = 60);
+    let logs: Vec<_> = (0..30).map(|i| dir.create("many", Uuid::nil(), i, tiny()).unwrap()).collect();
+    for _ in 0..6 {
+        logs.iter().for_each(|log| _ = append(log, &batch(&[&"x".repeat(900)])).unwrap());
+        assert!(held_of(temp.path()).1 <= 60, "{} files", held_of(temp.path()).1);
+    }
+    assert!(logs.iter().all(|log| log.segment_count() == 6));
+    dir.run_checkpointer().unwrap();
+    assert!(logs.iter().all(|log| log.flushed_offset() == 6));
+    assert!(held_of(temp.path()).1 <= 30, "only the active segments stay open");
+}
+
+/// A process that has no descriptor left once this many segments below the directory are open.
+struct FewDescriptors(PathBuf, usize);
+
+impl FewDescriptors {
+    fn check(&self) -> io::Result<()> {
+        if held_of(&self.0).1 < self.1 { Ok(()) } else { Err(Errno::MFILE.into()) }
+    }
+}
+
+impl FileSystem for FewDescriptors {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<File> {
+        self.check().and_then(|()| System.open(path, mode))
+    }
+
+    fn sync_dir(&self, _: &Path) -> io::Result<()> {
+        self.check()
+    }
+}
+
+#[test]
+fn flushes_succeed_again_after_emfile_because_the_checkpointer_closes_files() {
+    let temp = fast_temp();
+    let disk = Arc::new(FewDescriptors(temp.path().to_owned(), 10));
+    let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk));
+    let logs: Vec<_> = (0..9).map(|i| dir.create("many", Uuid::nil(), i, tiny()).unwrap()).collect();
+    // The tenth file is a rolled segment.
+    for log in logs.iter().chain(&logs[..1]) {
+        append(log, &batch(&[&"x".repeat(900)])).unwrap();
+    }
+    assert!(logs.iter().all(|log| log.flush().is_err()) && dir.is_online());
+    dir.run_checkpointer().unwrap();
+    for log in &logs {
+        assert_eq!(log.flush().unwrap(), log.log_end_offset());
+    }
 }
 
 #[test]

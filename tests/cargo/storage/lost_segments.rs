@@ -141,7 +141,7 @@ fn segment_is_listed_before_its_first_flush() {
     let dir = open(temp.path(), &tiny());
     let log = create(&dir, &tiny());
     fill(&log);
-    log.tend().unwrap();
+    log.seal_rolled().unwrap();
     drop(dir);
     let files = data_files(&partition_path(temp.path()));
     fs::remove_file(&files[0]).unwrap();

@@ -23,6 +23,7 @@ mod lookup;
 mod lost_segments;
 mod model;
 mod moves;
+mod pacing;
 mod producer_reset;
 mod quarantine;
 mod read_errors;

@@ -37,6 +37,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use crate::support::faulty::Faulty;
+use crate::support::pacer::SmallPacer;
 use crate::support::*;
 
 /// Where a history starts to be too long for its time.
@@ -66,6 +67,8 @@ struct Model {
     durable_end: i64,
     /// Whether appends may be buffered.
     has_buffers: bool,
+    /// Whether the directory has the smallest window, and a descriptor for only two rolled segments.
+    is_paced: bool,
     /// From it on, the records may be only in the log's buffer.
     deferred_from: Option<i64>,
     /// A crash may bring the start back to here.
@@ -106,7 +109,8 @@ impl Model {
         std::fs::create_dir(&root).unwrap();
         let has_buffers = !seed.is_multiple_of(4);
         let disk = disk_at(&root, has_buffers);
-        let dir = open_on(&disk, &root, &config);
+        let is_paced = seed % 7 < 3;
+        let dir = open_on(&disk, &root, &config, is_paced);
         if seed % 5 < 3 {
             // The log's creation then goes to the journal.
             dir.clear_suspects().and_then(|()| dir.tend_journal()).unwrap();
@@ -128,6 +132,7 @@ impl Model {
             end: 0,
             durable_end: 0,
             has_buffers,
+            is_paced,
             deferred_from: None,
             durable_start: 0,
             leader_epoch: 0,
@@ -168,14 +173,19 @@ fn disk_at(root: &std::path::Path, has_buffers: bool) -> Arc<Faulty> {
     Arc::new(if has_buffers { Faulty::new(root).with_reservations() } else { Faulty::new(root) })
 }
 
-fn open_on(disk: &Arc<Faulty>, root: &std::path::Path, config: &LogConfig) -> LogDir {
+fn open_on(disk: &Arc<Faulty>, root: &std::path::Path, config: &LogConfig, is_paced: bool) -> LogDir {
     let disk = Arc::clone(disk);
-    open_with(root, config, |o| {
+    let dir = open_with(root, config, |o| {
         o.recovery_threads = 1;
         o.journal_bytes = JOURNAL_BYTES;
         o.faults = Some(disk);
         o.buffer_budget = Some(BufferBudget::new(1 << 20));
-    })
+        o.descriptor_budget = if is_paced { 4 } else { o.descriptor_budget };
+    });
+    if is_paced {
+        dir.set_pacer(Arc::new(SmallPacer::default()));
+    }
+    dir
 }
 
 /// Runs one history; `Err` with the panic, and what is known of the model, if it failed.

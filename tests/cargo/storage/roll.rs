@@ -66,8 +66,8 @@ fn the_next_segment_is_made_when_half_of_one_is_left_and_its_index_files_after_t
     assert!(!prepared(temp.path()), "it is the active segment now");
     assert_eq!(index_files(temp.path()), 0);
     assert_eq!(sequences(&log), expected(11)); // the one that ended is read by the index in memory
-    assert!(log.needs_tending());
-    log.tend().unwrap();
+    assert!(!log.needs_tending());
+    log.seal_rolled().unwrap();
     assert_eq!(index_files(temp.path()), 1);
     let first = &data_files(&partition_path(temp.path()))[0];
     assert_eq!(first.metadata().unwrap().len() + numbered(10).size_in_bytes() as u64, log.size_bytes());
@@ -90,13 +90,24 @@ fn a_flush_does_what_nobody_tended_before_the_recovery_point_moves() {
 }
 
 #[test]
+fn checkpointer_seals_a_rolled_segment_at_once() {
+    let (temp, dir, log) = start();
+    (0..10).for_each(|i| add(&log, i));
+    dir.run_checkpointer().unwrap();
+    assert_eq!(log.flushed_offset(), 0);
+    add(&log, 10);
+    dir.run_checkpointer().unwrap();
+    assert_eq!((log.flushed_offset(), index_files(temp.path())), (11, 1));
+}
+
+#[test]
 fn a_crash_between_a_roll_and_what_follows_it_loses_nothing() {
     let (temp, dir, log) = start();
     (0..8).for_each(|i| add(&log, i));
     log.flush().unwrap();
     log.tend().unwrap();
     (8..17).for_each(|i| add(&log, i));
-    log.tend().unwrap();
+    log.tend().and_then(|()| log.seal_rolled()).unwrap();
     assert!(prepared(temp.path()));
     (17..25).for_each(|i| add(&log, i));
     assert_eq!(log.segment_count(), 3);
@@ -130,12 +141,12 @@ fn cuts_at_both_ends_meet_segments_that_are_not_written_yet() {
         let (temp, dir, log) = start();
         (0..25).for_each(|i| add(&log, i));
         log.truncate(keep).unwrap();
-        log.tend().unwrap();
+        log.tend().and_then(|()| log.seal_rolled()).unwrap();
         assert_eq!(sequences(&log), expected(keep as i32));
         (keep as i32..30).for_each(|i| add(&log, i));
         log.set_high_watermark(30);
         log.delete_records_before(12).unwrap();
-        log.tend().unwrap();
+        log.tend().and_then(|()| log.seal_rolled()).unwrap();
         log.flush().unwrap();
         dir.checkpoint().unwrap();
         drop((dir, log)); // a crash
@@ -214,14 +225,14 @@ fn a_jitter_longer_than_the_roll_time_rolls_no_more_often_than_time_passes() {
 
 #[test]
 fn producers_are_known_after_a_crash_though_all_that_they_wrote_was_dropped() {
-    for (flushed, tended) in [(false, false), (true, false), (false, true), (true, true)] {
+    for (flushed, sealed) in [(false, false), (true, false), (false, true), (true, true)] {
         let (temp, dir, log) = start();
         (0..25).for_each(|i| add(&log, i));
         if flushed {
             log.flush().unwrap();
         }
-        if tended {
-            log.tend().unwrap();
+        if sealed {
+            log.tend().and_then(|()| log.seal_rolled()).unwrap();
         }
         log.set_high_watermark(25);
         let retained = log.retain(NOW + 365 * 24 * 3_600_000, Hold::NONE).unwrap();
@@ -229,8 +240,8 @@ fn producers_are_known_after_a_crash_though_all_that_they_wrote_was_dropped() {
         drop((dir, log)); // a crash
         let log = only_log(&open(temp.path(), &config()));
         assert_eq!((log.log_start_offset(), log.log_end_offset()), (25, 25));
-        assert_eq!(log.producers().len(), 1, "{flushed} {tended}");
-        assert!(append(&log, &numbered(24)).unwrap().duplicate, "{flushed} {tended}");
+        assert_eq!(log.producers().len(), 1, "{flushed} {sealed}");
+        assert!(append(&log, &numbered(24)).unwrap().duplicate, "{flushed} {sealed}");
         add(&log, 25);
     }
 }

@@ -1,6 +1,7 @@
 //! What the tests of this crate share: batches, directories, reading a whole log back.
 
 pub(crate) mod faulty;
+pub(crate) mod pacer;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -141,7 +142,7 @@ impl Diverge for Log {
 
 /// What the broker's tasks do with a directory in several steps.
 pub(crate) trait Tasks {
-    /// Journals the logs, and flushes those that the journal does not accept. Returns the durable offset for each index.
+    /// Journals the logs, and flushes those that the journal does not accept now. Returns the durable offset for each index.
     fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)>;
     /// Purges the deleted files after their delay, and returns their number.
     fn purge_all(&self) -> usize;
@@ -149,7 +150,8 @@ pub(crate) trait Tasks {
 
 impl Tasks for LogDir {
     fn make_durable(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
-        let Journaled { mut done, left } = self.journal(logs);
+        let Journaled { mut done, mut left, postponed, .. } = self.journal(logs);
+        left.extend(postponed);
         let rest: Vec<_> = left.iter().map(|at| Arc::clone(&logs[*at])).collect();
         done.extend(self.flush_in_groups(&rest).into_iter().map(|(at, result)| (left[at], result)));
         done

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::*;
 use crate::support::faulty::System;
+use crate::support::pacer::SmallPacer;
 
 const MIB: u64 = 1 << 20;
 
@@ -19,7 +21,8 @@ struct Seen {
     written: u64,
     /// What had been written when the last sync began that has ended.
     synced: u64,
-    most_unsynced: u64,
+    written_back: u64,
+    most_dirty: u64,
     syncs: usize,
     /// Of the moment at which it was given up for whole.
     synced_at_rename: Option<u64>,
@@ -31,6 +34,8 @@ enum Trouble {
     NoRoomAt(u64),
     /// The first sync fails. The next one does not: the kernel tells once.
     FailedSync,
+    /// The wait for the first piece of writeback fails, and no sync reports that again.
+    FailedWriteback,
     None,
 }
 
@@ -55,8 +60,19 @@ impl FileSystem for Watched {
         }
         let written = System.write_at(file, path, parts, position)?;
         seen.written += written as u64;
-        seen.most_unsynced = seen.most_unsynced.max(seen.written - seen.synced);
+        seen.most_dirty = seen.most_dirty.max(seen.written - seen.written_back);
         Ok(written)
+    }
+
+    fn await_writeback(&self, _: &File, path: &Path, range: Range<u64>) -> io::Result<()> {
+        if !is_new_data(path) {
+            return Ok(());
+        }
+        if range.start == 0 && self.trouble == Trouble::FailedWriteback {
+            return Err(rustix::io::Errno::IO.into());
+        }
+        self.seen.lock().written_back += range.end - range.start;
+        Ok(())
     }
 
     fn sync(&self, _: &File, path: &Path) -> io::Result<()> {
@@ -101,6 +117,7 @@ impl Case {
         let (temp, disk) = (fast_temp(), Arc::new(Watched { trouble, seen }));
         let config = LogConfig { segment_bytes: (count as u32 + 1) * size as u32, ..compacted() };
         let dir = open_with(temp.path(), &config, |options| options.faults = Some(disk.clone()));
+        dir.set_pacer(Arc::new(SmallPacer::default()));
         let log = create(&dir, &config);
         for i in [0].into_iter().chain(0..=count) {
             append(&log, &batch(i)).unwrap();
@@ -135,11 +152,11 @@ fn a_segment_is_swapped_in_only_after_a_sync_that_began_when_its_last_write_had_
 }
 
 #[test]
-fn unsynced_bytes_are_bounded() {
-    let case = Case::new(36, |_| Trouble::None);
+fn dirty_bytes_are_bounded() {
+    let case = Case::new(12, |_| Trouble::None);
     case.compact(&mut Free).unwrap();
     let seen = case.disk.seen.lock();
-    assert!(seen.most_unsynced < 33 * MIB, "{}", seen.most_unsynced);
+    assert!(seen.most_dirty < 5 * MIB, "{}", seen.most_dirty);
     assert!(case.holds(&case.kept));
 }
 
@@ -155,10 +172,10 @@ fn a_write_that_finds_no_room_ends_the_round_though_the_later_ones_would_fit() {
 }
 
 #[test]
-fn a_failed_sync_takes_the_directory_offline_and_replaces_nothing() {
-    // The first sync is the final one of the smaller file, and an intermediate one of the larger.
-    for mib in [6, 36] {
-        let case = Case::new(mib, |_| Trouble::FailedSync);
+fn a_failed_sync_or_writeback_takes_the_directory_offline_and_replaces_nothing() {
+    // The first writeback is the final one of the smaller file, and an intermediate one of the larger.
+    for (mib, trouble) in [(6, Trouble::FailedSync), (3, Trouble::FailedWriteback), (6, Trouble::FailedWriteback)] {
+        let case = Case::new(mib, |_| trouble);
         assert!(case.compact(&mut Free).is_err());
         assert!(case.holds(&case.before) && !case.dir.is_online());
     }

@@ -19,7 +19,7 @@ impl Model {
         drop(dir);
         let (end, durable_end, durable_start) = (self.end, self.durable_end, self.durable_start);
         let written_end = self.deferred_from.filter(|_| !clean).map_or(end, |from| from.min(end));
-        self.opened(open_on(&self.disk, &self.root(), &self.config));
+        self.opened(open_on(&self.disk, &self.root(), &self.config, self.is_paced));
         assert!(self.end >= written_end, "lost what the system was given: ends at {}", self.end);
         // The records that the start found are no safer than they were.
         self.durable_end = durable_end.max(self.log.flushed_offset());
@@ -187,7 +187,7 @@ impl Model {
             self.disk.cut_power_after(0);
         }
         self.tell_files();
-        let dir = open_on(&self.disk, &self.root(), &self.config);
+        let dir = open_on(&self.disk, &self.root(), &self.config, self.is_paced);
         self.tell_files();
         if dir.logs().is_empty() {
             assert_eq!(self.durable_end, 0, "the partition is gone");

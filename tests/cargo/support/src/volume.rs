@@ -1,6 +1,6 @@
 //! A file system of a test's own, in a file behind a loop device: it can lose its power, be filled, and fail.
 //!
-//! Needs root, `mkfs.ext4`, `mkfs.xfs` and `python3` (for the one ioctl that cuts the power).
+//! Needs root, `mkfs.ext4`, `mkfs.xfs` and `python3` (for the ioctls that cut the power and fail the device).
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
@@ -25,6 +25,15 @@ for line in sys.stdin:
     fcntl.ioctl(descriptor, 0x8004587D, struct.pack('I', 2))
     os.close(descriptor)
     print('cut', flush=True)
+";
+
+/// Sets `lo_sizelimit` with `LOOP_GET_STATUS64` and `LOOP_SET_STATUS64`. The device then rejects all IO after that many bytes.
+const LIMITER: &str = "
+import fcntl, os, struct, sys
+device, status = os.open(sys.argv[1], os.O_RDONLY), bytearray(232)
+fcntl.ioctl(device, 0x4C05, status)
+struct.pack_into('Q', status, 32, int(sys.argv[2]))
+fcntl.ioctl(device, 0x4C04, status)
 ";
 
 /// A mounted file system. Unmounted and removed when dropped.
@@ -115,6 +124,16 @@ impl Volume {
             run("losetup", &["--set-capacity", &self.device()], &[]);
         }
         run("dd", &["iflag=nocache", "count=0", &format!("if={}", file.display())], &[]);
+    }
+
+    /// Fails all IO with EIO until the next call with `false`. The device keeps its content, and the file system its dirty pages.
+    pub fn set_failing(&self, is_failing: bool) {
+        run("python3", &["-c", LIMITER, &self.device(), if is_failing { "512" } else { "0" }], &[]);
+    }
+
+    /// Keeps ext4 from committing its journal by itself, so that [`Volume::set_failing`] affects only the IO of the test.
+    pub fn delay_commits(&self) {
+        run("mount", &["-o", "remount,commit=600,noinit_itable"], &[&self.mount]);
     }
 
     fn device(&self) -> String {
