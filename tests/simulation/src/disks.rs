@@ -3,13 +3,18 @@
 //! The files are real, so that they can be mapped, and stand for the page cache. The harness derives from the log what a power
 //! failure leaves of them. All types are valid as zeros.
 
-use crate::scheduler::{PROCESSES, SECOND};
+mod queue;
+
+use std::ops::Range;
+
+use crate::scheduler::PROCESSES;
+pub use queue::Queue;
 
 /// Nodes see the disks under paths that begin with this. Without the slash, those are relative to the run's directory.
 pub const MOUNT_PREFIX: &str = "/disk-";
 pub const DISKS_PER_NODE: usize = 3;
-/// Concurrent syncs take turns with this many bytes.
-const TURN_BYTES: usize = 256 << 10;
+/// The bytes per second of a disk without a limit.
+const FULL_BANDWIDTH: i64 = 50_000_000;
 const INODES: usize = 1 << 17;
 const CHANGES: usize = 1 << 21;
 const STORED_BYTES: usize = 1 << 30;
@@ -24,18 +29,21 @@ pub enum Condition {
     Full,
     /// Writes and syncs fail, and reads succeed.
     Failed,
+    /// Only the writeback that `sync_file_range` starts fails. Its pages stay in the cache, as if they were written.
+    FailingWriteback,
 }
 
 pub struct Disk {
     pub condition: Condition,
     /// `syncfs` has made its changes before this index durable.
     pub synced: usize,
-    /// With a limited bandwidth, when it has written what syncs have queued.
-    busy_until: i64,
+    /// A writeback has failed since it was mounted.
+    pub has_lost_writes: bool,
+    pub queue: Queue,
 }
 
 /// A file or a directory. Its index is the inode number that nodes see. Times are of the wall clock.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Inode {
     pub disk: usize,
     pub is_dir: bool,
@@ -46,8 +54,45 @@ pub struct Inode {
     pub reserved: usize,
     /// Its changes before this index are durable.
     pub synced: usize,
-    /// The bytes that its next sync has to write.
-    pub dirty_bytes: usize,
+    /// The bytes that its next sync has to write, and the start and the end of a range that contains them.
+    dirty_bytes: usize,
+    dirty: (usize, usize),
+    /// The number of its failed writebacks, and how many of them any descriptor has reported.
+    errors: u32,
+    reported_errors: u32,
+}
+
+impl Inode {
+    pub fn add_dirty(&mut self, range: Range<usize>) {
+        let (start, end) = if self.dirty_bytes == 0 { (range.start, range.end) } else { self.dirty };
+        self.dirty = (start.min(range.start), end.max(range.end));
+        self.dirty_bytes = (self.dirty_bytes + range.len()).min(self.dirty.1 - self.dirty.0);
+    }
+
+    /// Marks a range as clean, and returns its dirty bytes.
+    pub fn take_dirty(&mut self, range: &Range<usize>) -> usize {
+        let (start, end) = self.dirty;
+        let taken = range.start.max(start)..range.end.min(end);
+        let bytes = taken.len().min(self.dirty_bytes);
+        self.dirty_bytes -= bytes;
+        if bytes > 0 && taken.start == start {
+            self.dirty.0 = taken.end;
+        } else if bytes > 0 && taken.end == end {
+            self.dirty.1 = taken.start;
+        }
+        bytes
+    }
+
+    /// The errors that a new descriptor does not report. As in Linux, it does report one that no other descriptor has.
+    pub fn reported_errors(&self) -> u32 {
+        self.reported_errors
+    }
+
+    /// Whether there is an error for a descriptor that has `reported` so many. It reports each only once.
+    pub fn take_error(&mut self, reported: &mut u32) -> bool {
+        self.reported_errors = self.errors;
+        std::mem::replace(reported, self.errors) < self.errors
+    }
 }
 
 /// Bytes that [`Disks::store`] has copied.
@@ -72,7 +117,7 @@ pub struct Disks {
     pub inodes: [Inode; INODES],
     /// The device of the real files.
     pub real_device: u64,
-    /// The bytes per second of every disk; 0 if there is no limit.
+    /// The bytes per second of every disk; 0 for their full bandwidth.
     pub bandwidth: i64,
     last_inode: usize,
     /// A hash table from real inode numbers, none of which is 0, to ours.
@@ -87,7 +132,7 @@ impl Disks {
     pub fn add_inode(&mut self, disk: usize, is_dir: bool, now: i64) -> usize {
         self.last_inode += 1;
         self.inodes[self.last_inode] =
-            Inode { disk, is_dir, created: now, modified: now, changed: now, reserved: 0, synced: 0, dirty_bytes: 0 };
+            Inode { disk, is_dir, created: now, modified: now, changed: now, ..Inode::default() };
         self.last_inode
     }
 
@@ -110,19 +155,61 @@ impl Disks {
         self.disks[self.inodes[inode].disk].condition
     }
 
-    /// Begins a sync of this inode, or of its whole disk. Returns the bytes to write.
-    pub fn take_dirty_bytes(&mut self, inode: usize, is_of_disk: bool) -> usize {
-        let disk = self.inodes[inode].disk;
-        let inodes = &mut self.inodes[if is_of_disk { 1..=self.last_inode } else { inode..=inode }];
-        inodes.iter_mut().filter(|it| it.disk == disk).map(|it| std::mem::take(&mut it.dirty_bytes)).sum()
+    pub fn queue(&self, inode: usize) -> &Queue {
+        &self.disks[self.inodes[inode].disk].queue
     }
 
-    /// Queues the next part of a sync that has these bytes `left`. Returns how long that takes; none if nothing is left to wait for.
-    pub fn queue_turn(&mut self, inode: usize, left: &mut usize, now: i64) -> Option<i64> {
-        let (bytes, disk) = (TURN_BYTES.min(*left), &mut self.disks[self.inodes[inode].disk]);
-        let duration = (bytes as i64 * SECOND).checked_div(self.bandwidth).filter(|_| bytes > 0)?;
-        (*left, disk.busy_until) = (*left - bytes, disk.busy_until.max(now) + duration);
-        Some(disk.busy_until - now)
+    fn current_bandwidth(&self) -> i64 {
+        if self.bandwidth > 0 { self.bandwidth } else { FULL_BANDWIDTH }
+    }
+
+    /// Queues the dirty bytes in a range of a file, and returns whether there were any.
+    fn write_back(&mut self, inode: usize, range: Range<usize>, now: i64) -> bool {
+        let (bytes, bandwidth) = (self.inodes[inode].take_dirty(&range), self.current_bandwidth());
+        if bytes > 0 {
+            self.disks[self.inodes[inode].disk].queue.push(inode, range, bytes, bandwidth, now);
+        }
+        bytes > 0
+    }
+
+    /// Starts the writeback of a range, which makes nothing durable.
+    pub fn start_writeback(&mut self, inode: usize, range: Range<usize>, now: i64) {
+        if self.write_back(inode, range, now) && self.condition(inode) == Condition::FailingWriteback {
+            self.inodes[inode].errors += 1;
+            self.disks[self.inodes[inode].disk].has_lost_writes = true;
+        }
+    }
+
+    /// Begins a sync of this inode, or of its whole disk. It ends after all writes that the disk has queued by then.
+    pub fn start_sync(&mut self, inode: usize, is_of_disk: bool, now: i64) {
+        if is_of_disk {
+            let (disk, bandwidth) = (self.inodes[inode].disk, self.current_bandwidth());
+            let bytes = self.inodes_of(disk).map(|it| it.take_dirty(&(0..usize::MAX))).sum();
+            self.disks[disk].queue.occupy(bytes, bandwidth, now);
+        } else {
+            self.write_back(inode, 0..usize::MAX, now);
+        }
+    }
+
+    /// Ends a sync that covers so many changes. It makes nothing of a file durable after a failed writeback, even if it succeeds.
+    pub fn end_sync(&mut self, inode: usize, is_of_disk: bool, covered: usize) {
+        let inode = &mut self.inodes[inode];
+        if is_of_disk {
+            self.disks[inode.disk].synced = covered.max(self.disks[inode.disk].synced);
+        } else if inode.errors == 0 {
+            inode.synced = covered.max(inode.synced);
+        }
+    }
+
+    /// Drops a disk's queue, dirty pages and errors, as a power failure does.
+    pub fn clear_cache(&mut self, disk: usize) {
+        self.inodes_of(disk).for_each(|it| (it.dirty_bytes, it.errors, it.reported_errors) = (0, 0, 0));
+        self.disks[disk].queue.clear();
+        self.disks[disk].has_lost_writes = false;
+    }
+
+    fn inodes_of(&mut self, disk: usize) -> impl Iterator<Item = &mut Inode> {
+        self.inodes[1..=self.last_inode].iter_mut().filter(move |it| it.disk == disk)
     }
 
     pub fn store(&mut self, bytes: &[u8]) -> Stored {

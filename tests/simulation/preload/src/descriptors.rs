@@ -18,6 +18,8 @@ struct Descriptor {
     epoll: Option<i32>,
     token: u64,
     was_written: bool,
+    /// Of a file, the number of its writeback errors that this descriptor does not report any more.
+    reported_errors: u32,
 }
 
 /// The lock is never held while the baton is passed.
@@ -46,6 +48,16 @@ pub(crate) fn add_socket(socket: usize) -> Outcome {
     let fd = unsafe { call(libc::SYS_eventfd2, &[0, libc::EFD_CLOEXEC.into()]) }?;
     set(fd as i32, Descriptor { socket: Some(socket), ..Descriptor::default() });
     Ok(fd)
+}
+
+pub(crate) fn reported_errors(fd: i32) -> u32 {
+    get(fd).reported_errors
+}
+
+pub(crate) fn set_reported_errors(fd: i32, reported_errors: u32) {
+    if get(fd).reported_errors != reported_errors {
+        set(fd, Descriptor { reported_errors, ..get(fd) });
+    }
 }
 
 /// Makes a descriptor ready. Returns false if no epoll watches it.

@@ -5,11 +5,11 @@ use std::mem;
 
 use jackdaw_simulation::disks::{Change, Condition, Disks, Inode, MOUNT_PREFIX};
 use jackdaw_simulation::scheduler::{Event, MICROSECOND, MILLISECOND, NEVER, SECOND, Wait};
-use jackdaw_simulation::world;
+use jackdaw_simulation::{SHARED, world};
 use rand::Rng;
 
 use crate::kernel::{Errno, Outcome, call};
-use crate::{baton, threads};
+use crate::{baton, descriptors, threads};
 
 const BLOCK_BYTES: usize = 4_096;
 const DISK_BLOCKS: u64 = 1 << 24;
@@ -114,7 +114,7 @@ pub(crate) unsafe fn write(fd: i64, mut bytes: &[u8], offset: i64) -> Outcome {
     }
     let written = call(libc::SYS_pwrite64, &[fd, bytes.as_ptr() as i64, bytes.len() as i64, offset])?;
     world(|world| world.scheduler.trace_bytes(bytes));
-    world(|world| world.disks.inodes[inode].dirty_bytes += written as usize);
+    world(|world| world.disks.inodes[inode].add_dirty(start..start + written as usize));
     record(inode, |disks| Change::Write { offset: start, bytes: disks.store(&bytes[..written as usize]) });
     Ok(written)
 }
@@ -134,6 +134,7 @@ pub(crate) unsafe fn resize(fd: i64, len: i64) -> Outcome {
     admit(inode, Event::Write, false)?;
     call(libc::SYS_ftruncate, &[fd, len])?;
     world(|world| world.disks.inodes[inode].reserved = 0);
+    world(|world| world.disks.inodes[inode].take_dirty(&(len as usize..usize::MAX)));
     record(inode, |_| Change::Resize { len: len as usize });
     Ok(0)
 }
@@ -150,28 +151,63 @@ pub(crate) unsafe fn reserve(fd: i64, end: usize) -> Outcome {
 pub(crate) unsafe fn sync(fd: i64, is_of_disk: bool) -> Outcome {
     let Ok(inode) = Name::of_descriptor(fd).inode() else { return Ok(0) };
     let covered = world(|world| world.disks.changes().len());
-    let mut left = world(|world| world.disks.take_dirty_bytes(inode, is_of_disk));
-    while let Some(duration) = world(|world| world.disks.queue_turn(inode, &mut left, world.scheduler.now)) {
-        baton::sleep(duration);
+    world(|world| world.disks.start_sync(inode, is_of_disk, world.scheduler.now));
+    await_queue(world(|world| world.disks.queue(inode).busy_until));
+    admit(inode, Event::Sync, false)?;
+    if !is_of_disk {
+        take_error(fd, inode)?;
+    } else if world(|world| world.disks.disks[world.disks.inodes[inode].disk].has_lost_writes) {
+        return Err(libc::EIO);
+    }
+    world(|world| world.disks.end_sync(inode, is_of_disk, covered));
+    Ok(0)
+}
+
+/// `sync_file_range`, which makes nothing durable. A `len` of 0 reaches to the end of the file.
+pub(crate) unsafe fn write_back(fd: i64, start: usize, len: usize, flags: u32) -> Outcome {
+    let Ok(inode) = Name::of_descriptor(fd).inode() else { return Ok(0) };
+    let range = start..if len == 0 { usize::MAX } else { start + len };
+    if flags & libc::SYNC_FILE_RANGE_WRITE != 0 {
+        world(|world| world.disks.start_writeback(inode, range.clone(), world.scheduler.now));
+    }
+    if flags & (libc::SYNC_FILE_RANGE_WAIT_BEFORE | libc::SYNC_FILE_RANGE_WAIT_AFTER) != 0 {
+        await_queue(world(|world| world.disks.queue(inode).end_of(inode, &range, world.scheduler.now)));
+        admit(inode, Event::Sync, false)?;
+        take_error(fd, inode)?;
+    }
+    Ok(0)
+}
+
+/// Waits until `end`, and then for the disk's latency.
+fn await_queue(end: i64) {
+    if end > baton::now() {
+        baton::block(Wait::Nothing, end);
     }
     sleep_up_to(4 * MILLISECOND);
-    admit(inode, Event::Sync, false)?;
-    world(|world| {
-        let inode = &mut world.disks.inodes[inode];
-        let synced = if is_of_disk { &mut world.disks.disks[inode.disk].synced } else { &mut inode.synced };
-        *synced = covered.max(*synced);
-    });
-    Ok(0)
+}
+
+/// Reports a writeback error of the file once to each descriptor.
+fn take_error(fd: i64, inode: usize) -> Result<(), Errno> {
+    let mut reported = descriptors::reported_errors(fd as i32);
+    if world(|world| world.disks.inodes[inode].take_error(&mut reported)) {
+        descriptors::set_reported_errors(fd as i32, reported);
+        return Err(libc::EIO);
+    }
+    Ok(())
 }
 
 pub(crate) unsafe fn open(name: Name<'_>, flags: i32, mode: i64) -> Outcome {
     assert_eq!(flags & libc::O_DSYNC, 0, "synchronous writes are not simulated");
     let open_really = || name.call(libc::SYS_openat, [(flags & !libc::O_TRUNC).into(), mode, 0]);
-    if flags & libc::O_CREAT != 0 && name.real_stat().is_err() {
-        return create(name, false, open_really);
+    let is_new = flags & libc::O_CREAT != 0 && name.real_stat().is_err();
+    let fd = if is_new { create(name, false, open_really) } else { open_really() }?;
+    // Otherwise all counts of errors are 0. `malloc` opens files too, perhaps while the world is in use.
+    if SHARED.try_with(|world| world.disks.disks.iter().any(|disk| disk.has_lost_writes)) == Some(true)
+        && let Ok(inode) = Name::of_descriptor(fd).inode()
+    {
+        descriptors::set_reported_errors(fd as i32, world(|world| world.disks.inodes[inode].reported_errors()));
     }
-    let fd = open_really()?;
-    if flags & libc::O_TRUNC != 0 {
+    if flags & libc::O_TRUNC != 0 && !is_new {
         resize(fd, 0).or_else(|errno| call(libc::SYS_close, &[fd]).and(Err(errno)))?;
     }
     Ok(fd)

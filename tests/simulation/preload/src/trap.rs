@@ -66,8 +66,7 @@ unsafe fn dispatch(number: i64, arguments @ [a, b, c, d, e, _]: [i64; 6]) -> Out
         // Every page is cached.
         SYS_preadv2 => call(SYS_preadv, &arguments),
         SYS_ftruncate => files::resize(a, b),
-        // It promises nothing.
-        SYS_sync_file_range => Ok(0),
+        SYS_sync_file_range => files::write_back(a, b as usize, c as usize, d as u32),
         SYS_fallocate if b as i32 == FALLOC_FL_KEEP_SIZE => files::reserve(a, (c + d) as usize),
         SYS_fsync | SYS_fdatasync | SYS_syncfs => files::sync(a, number == SYS_syncfs),
         SYS_open => files::open(path(a)?, b as i32, c),

@@ -147,6 +147,11 @@ impl<'a> Cluster<'a> {
         if self.children.contains_key(&node) {
             return Ok(());
         }
+        // The simulation cannot evict the pages of a failed writeback, as recovery would.
+        world(|world| {
+            let disks = world.disks.disks[disk_index(node, 0)..][..DISKS_PER_NODE].iter_mut();
+            disks.filter(|disk| disk.has_lost_writes).for_each(|disk| disk.condition = Condition::Failed);
+        });
         self.spawn(node, &format!("serve --config node-{node}.properties"))
     }
 
@@ -205,9 +210,10 @@ impl<'a> Cluster<'a> {
             return Ok(());
         }
         self.is_victim_degraded = true;
-        self.may_victim_be_suspect |= matches!(condition, Condition::Full | Condition::Failed);
+        let is_failure = |condition| matches!(condition, Condition::Failed | Condition::FailingWriteback);
+        self.may_victim_be_suspect |= condition == Condition::Full || is_failure(condition);
         world(|world| world.scheduler.wake(node, Wait::HungDisk, usize::MAX));
-        if previous == Condition::Failed { self.cut_power(node) } else { Ok(()) }
+        if is_failure(previous) { self.cut_power(node) } else { Ok(()) }
     }
 
     /// Limits each connection between two nodes to these bytes per second.

@@ -23,6 +23,12 @@ const WRONG_CLOCK: Duration = Duration::from_secs(6);
 /// How long a step waits for its event.
 const TRIGGER: Duration = Duration::from_secs(2);
 const TRIGGER_POLL: Duration = Duration::from_millis(10);
+/// The bytes per second of the disks during a paced burst. They write the window of 1 MiB before a piece is overdue and leaves it.
+const PACED_BANDWIDTH: i64 = 16_000_000;
+const PACED_BURST_BYTES: usize = 5_000_000;
+const PACED_BURST: Duration = Duration::from_millis(1_500);
+/// The most bytes in a disk's queue: the window, a frame of the journal, and what a writer appends between a writeback and its sync.
+const QUEUE_BYTES: usize = 3 << 20;
 
 pub(crate) fn run(seed: u64, settings: &[String]) -> Result {
     let (setup, steps) = plan::draw(seed);
@@ -83,6 +89,7 @@ impl Harness<'_, '_> {
             Step::LimitDisks(bandwidth) => world(|world| world.disks.bandwidth = *bandwidth),
             Step::LimitLinks(bandwidth) => cluster.limit_links(*bandwidth),
             Step::Burst(bytes) => self.workloads.burst_bytes.set(*bytes),
+            Step::ExpectPacedBurst => self.expect_paced_burst(began).await?,
             Step::Restart(node) => self.restart(*node).await?,
             Step::FollowWithWrongClock { broker, days } => self.follow_with_wrong_clock(*broker, *days, began).await?,
             Step::Heal => cluster.heal(&all)?,
@@ -108,6 +115,27 @@ impl Harness<'_, '_> {
         self.expect_records(None, since).await?;
         self.expect(None, async |it| it.clients.missing().await).await?;
         self.cluster.note_recovery()
+    }
+
+    /// One step, so that nothing meanwhile is exempt from the window, as a startup, a shutdown or a truncation is.
+    async fn expect_paced_burst(&mut self, since: i64) -> Result {
+        self.expect_recovery(since).await?;
+        let busy_for = world(|world| {
+            world.disks.disks.iter().map(|disk| disk.queue.busy_until - world.scheduler.now).fold(0, i64::max)
+        });
+        sleep(Duration::from_nanos(busy_for as u64)).await;
+        world(|world| {
+            world.disks.bandwidth = PACED_BANDWIDTH;
+            world.disks.disks.iter_mut().for_each(|disk| disk.queue.most_bytes = 0);
+        });
+        self.workloads.burst_bytes.set(PACED_BURST_BYTES);
+        sleep(PACED_BURST).await;
+        let most = world(|world| world.disks.disks.iter().map(|disk| disk.queue.most_bytes).fold(0, usize::max));
+        log(&format!("the longest queue of a disk had {most} bytes"));
+        if most > QUEUE_BYTES {
+            return Err(format!("a disk queued {most} bytes ahead of a commit, more than {QUEUE_BYTES}").into());
+        }
+        Ok(())
     }
 
     /// One step, so that no shrunk plan gives a leader the wrong clock, which is outside the fault model.

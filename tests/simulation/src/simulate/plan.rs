@@ -89,6 +89,8 @@ pub(crate) enum Step {
     LimitLinks(i64),
     /// The acks=1 producer sends these bytes as fast as it can.
     Burst(usize),
+    /// Recovers, and requires that the disks' queues stay short during a large burst.
+    ExpectPacedBurst,
     /// Shuts a node down, and starts it when it has exited.
     Restart(usize),
     /// Kills a broker of a recovered cluster, and starts it when the others lead. For a few seconds, its clock is ahead by these
@@ -145,11 +147,12 @@ enum Fault {
 }
 
 const NODE_FAULTS: [Fault; 5] = [Fault::Kill, Fault::PowerCut, Fault::ShutDown, Fault::Pause, Fault::Partition];
-const OTHER_FAULTS: [Fault; 12] = [
+const OTHER_FAULTS: [Fault; 13] = [
     Fault::Disk(Condition::Slow),
     Fault::Disk(Condition::Hung),
     Fault::Disk(Condition::Full),
     Fault::Disk(Condition::Failed),
+    Fault::Disk(Condition::FailingWriteback),
     Fault::SwapDisk,
     Fault::ReplaceDisk,
     Fault::LoseLog,
@@ -197,6 +200,7 @@ fn draw_load(random: &mut StdRng) -> (Setup, Vec<Step>) {
     let setup = Setup { has_bursts: true, stall_one_in: 0, session_timeout_ms: 9_000, ..draw_setup(random, &faults) };
     let mut planner = Planner { random, setup: &setup, faults, steps: vec![Step::ExpectRecovery] };
     (0..EPISODES).for_each(|_| planner.add_burst());
+    planner.steps.push(Step::ExpectPacedBurst);
     let steps = planner.steps;
     (setup, steps)
 }

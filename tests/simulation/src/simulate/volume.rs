@@ -99,6 +99,7 @@ impl Volume {
         if path.exists() {
             fs::remove_dir_all(path)?;
         }
+        world(|world| world.disks.clear_cache(self.disk));
         self.mounted_at = world(|world| world.disks.changes().len());
         self.create(self.root, path.to_owned(), &mut BTreeMap::new())
     }
