@@ -4,6 +4,7 @@
 //! - `patterns`: detects misuse in the requests of one connection. `monitor` keeps it with the connection's task.
 //! - `hot_keys`: detects a hot key in sampled batches.
 //! - `findings`: the detected misuse of all clients, and the detectors that span connections.
+//! - `disk_waits`: how long each client has recently waited for the disk.
 //! - `racks`: the bytes that clients and followers move between racks.
 //! - `telemetry`: client metrics (KIP-714).
 //!
@@ -16,10 +17,12 @@
 //!   clock only at the ends of a window.
 //! - **The shared findings** (`clients/findings.rs`, pure and bounded) are locked when a detector fires, when a new
 //!   member joins a group, and when a connection closes after one message.
+//! - **The disk waits** are locked only for a request that is held back, or that waits for records from the disk.
 //! - **Two blocking threads** read the keys of sampled batches (`tasks/hot_keys.rs`), handle telemetry requests, and
 //!   build the responses to DescribeClients and DescribeNode.
 
 pub(crate) mod activity;
+pub(crate) mod disk_waits;
 pub(crate) mod findings;
 pub(crate) mod hot_keys;
 pub(crate) mod monitor;
@@ -40,6 +43,7 @@ use crate::metrics::scrape::{Labels, Scrape};
 use crate::partition::Partition;
 use crate::spawn;
 use activity::Identity;
+use disk_waits::{Access, DiskWaits};
 use findings::{Finding, Findings};
 use observation::Observation;
 use telemetry::Telemetry;
@@ -59,6 +63,19 @@ pub(crate) struct Sample {
     pub(crate) records: u64,
 }
 
+/// A request's wait for the disk, which lasts until this is dropped.
+pub(crate) struct DiskWaitGuard {
+    clients: Arc<Clients>,
+    // Boxed, because the future of each waiting fetch has space for a guard.
+    key: Box<disk_waits::Key>,
+}
+
+impl Drop for DiskWaitGuard {
+    fn drop(&mut self) {
+        self.clients.disk_waits.lock().end(&self.key, self.clients.now_ms());
+    }
+}
+
 /// The state that all client connections share.
 pub(crate) struct Clients {
     pub(crate) telemetry: Telemetry,
@@ -66,6 +83,7 @@ pub(crate) struct Clients {
     pub(crate) rack: Option<Box<str>>,
     clock: Arc<Clock>,
     findings: Mutex<Findings>,
+    disk_waits: Mutex<DiskWaits>,
     sampler: mpsc::Sender<Sample>,
     samples: tokio::sync::Mutex<mpsc::Receiver<Sample>>,
     threads: Arc<Semaphore>,
@@ -79,6 +97,7 @@ impl Clients {
             rack: config.broker_rack.as_deref().map(Box::from),
             clock,
             findings: Mutex::default(),
+            disk_waits: Mutex::default(),
             sampler,
             samples: samples.into(),
             threads: Arc::new(Semaphore::new(THREADS)),
@@ -134,6 +153,25 @@ impl Clients {
     pub(crate) fn findings(&self) -> Vec<Finding> {
         let now_ms = self.now_ms();
         self.findings.lock().current(now_ms).cloned().collect()
+    }
+
+    /// Records that a request of `client` begins to wait for the disk. `None` if the wait is not tracked.
+    #[cold]
+    pub(crate) fn begin_disk_wait(
+        self: &Arc<Self>,
+        client: &Identity,
+        access: Access,
+        topic: &Arc<str>,
+    ) -> Option<DiskWaitGuard> {
+        let (client_id, principal) = (client.client_id.clone(), client.principal.clone());
+        let key =
+            Box::new(disk_waits::Key { access, topic: topic.clone(), client_id, principal, host: client.address.ip() });
+        let is_tracked = self.disk_waits.lock().begin(&key, self.now_ms());
+        is_tracked.then(|| DiskWaitGuard { clients: self.clone(), key })
+    }
+
+    pub(crate) fn recent_disk_waits(&self) -> disk_waits::Recent {
+        self.disk_waits.lock().recent(self.now_ms())
     }
 
     pub(crate) fn collect(&self, scrape: &mut Scrape) {

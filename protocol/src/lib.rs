@@ -30,6 +30,7 @@ pub mod budget_report;
 pub mod codec;
 pub mod crc;
 pub mod delay_report;
+pub mod disk_wait_report;
 pub mod extensions;
 pub mod fetch;
 pub mod frame;

@@ -1,10 +1,12 @@
-//! DescribeClients, 0: the connections of this node and its findings of misuse. The API is specific to Jackdaw.
+//! DescribeClients, 0: the connections of this node, its findings of misuse, and the clients that wait for its disks. The API is
+//! specific to Jackdaw.
 //!
-//! The response is built on a blocking thread. A finding names its topic or group only if the principal may describe it.
+//! The response is built on a blocking thread. A finding or a wait names its topic or group only if the principal may describe it.
 
 use std::sync::Arc;
 
-use jackdaw_protocol::extensions::fields::{self, Extended};
+use jackdaw_protocol::disk_wait_report::{DiskWait, DiskWaitReport};
+use jackdaw_protocol::extensions::fields::{self, Extended, Json};
 use jackdaw_protocol::messages::describe_clients_response::{ClientConnection, Measure, MisuseFinding};
 use jackdaw_protocol::messages::{DescribeClientsRequest, DescribeClientsResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -13,6 +15,7 @@ use super::shared::group::wire;
 use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
 use crate::clients::activity::Summary;
+use crate::clients::disk_waits::{Access, Key, Recent};
 use crate::clients::findings::Finding;
 use crate::errors;
 use crate::net::Software;
@@ -55,7 +58,23 @@ fn describe(ctx: &Context<'_>, max_connections: usize) -> DescribeClientsRespons
     };
     let connections: Vec<_> = busiest.map_while(|it| limit.admit(|| describe(it)).ok()).collect();
     let omitted = i32::try_from(open.len() - connections.len()).unwrap_or(i32::MAX);
+    let response = response.with_field(fields::DISK_WAITS, Json::of(&disk_waits(ctx)));
     response.with_connections(connections).with_omitted_connections(omitted).with_findings(findings)
+}
+
+fn disk_waits(ctx: &Context<'_>) -> DiskWaitReport {
+    let Recent { window_ms, waited_ms, is_truncated } = ctx.broker.clients.recent_disk_waits();
+    let wait = |(key, waited_ms): (Key, u64)| DiskWait {
+        client_id: key.client_id.to_string(),
+        principal: key.principal.to_string(),
+        host: key.host.to_string(),
+        topic: ctx
+            .would_be_allowed(Operation::Describe, ResourceType::Topic, &key.topic)
+            .then(|| key.topic.to_string()),
+        is_read: key.access == Access::Read,
+        waited_ms,
+    };
+    DiskWaitReport { window_ms, waits: waited_ms.into_iter().map(wait).collect(), is_truncated }
 }
 
 fn connection(id: u64, summary: &Summary, software: Option<&Software>) -> ClientConnection {

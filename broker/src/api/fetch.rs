@@ -32,7 +32,8 @@ use super::shared::misuse;
 use super::shared::throttle::FetchQuota;
 use super::{ConnectionInfo, Context, Handler, Reply, Served, errors};
 use crate::broker::Broker;
-use crate::clients::racks;
+use crate::clients::disk_waits::Access;
+use crate::clients::{DiskWaitGuard, monitor, racks};
 use crate::diskless::leader::RESPONSE_SLICE_BYTES;
 use crate::net::Outgoing;
 use crate::partition::fetch_set::{Bounds, Client, FetchSet, FollowerFlags, Identity, Round};
@@ -190,7 +191,21 @@ impl Fetch {
     async fn wait(self, progress: Progress) -> Response {
         let waiter = self.set.lock().waiter().clone();
         let stopping = self.broker.connections.stopping();
-        fetch_wait::wait(&waiter, self.max_wait, progress, stopping, |wakeup| self.round(wakeup)).await
+        let mut disk_wait = progress.cold_slot.and_then(|slot| self.begin_disk_wait(slot));
+        let round = |wakeup| {
+            drop(disk_wait.take());
+            let progress = self.round(wakeup)?;
+            disk_wait = progress.cold_slot.and_then(|slot| self.begin_disk_wait(slot));
+            ControlFlow::Continue(progress)
+        };
+        fetch_wait::wait(&waiter, self.max_wait, progress, stopping, round).await
+    }
+
+    #[cold]
+    fn begin_disk_wait(&self, slot: usize) -> Option<DiskWaitGuard> {
+        // A later request may have changed the slots.
+        let partition = Some(self.set.lock()).filter(|set| set.request == self.number)?.partition(slot)?;
+        self.broker.clients.begin_disk_wait(&*monitor::client()?, Access::Read, partition.topic())
     }
 
     /// Reads the pending partitions, and returns the response if the fetch need not wait any longer.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jackdaw_protocol::extensions::OWN_SOFTWARE_NAME;
 use jackdaw_protocol::records::Batch;
 
-use super::activity::bounded;
+use super::activity::{Identity, bounded};
 use super::observation::Observation;
 use super::patterns::{
     Batching, Commits, Fetches, Listings, Oversized, Pipelining, Position, Sampling, SinglePartition,
@@ -52,6 +52,11 @@ pub(crate) fn scope<F: Future>(monitor: Box<RefCell<Monitor>>, serve: F) -> impl
 #[inline]
 pub(crate) fn with(observe: impl FnOnce(&mut Monitor)) {
     let _ = MONITOR.try_with(|monitor| observe(&mut monitor.borrow_mut()));
+}
+
+/// The client of the current task's connection.
+pub(crate) fn client() -> Option<Arc<Identity>> {
+    MONITOR.try_with(|monitor| monitor.borrow().vitals.activity.identity()).ok().flatten()
 }
 
 impl Monitor {

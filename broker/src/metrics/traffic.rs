@@ -1,10 +1,13 @@
-//! Kafka's `BrokerTopicMetrics`: the traffic of each topic, and without a label that of the whole broker.
+//! Kafka's `BrokerTopicMetrics`: the traffic of each topic, and without a label that of the whole broker. Also each topic's
+//! back-pressure.
 
 use jackdaw_broker_core::limits;
 
 use super::scrape::{Labels, Scrape};
 use crate::partition::traffic::Flow;
 use crate::topics::Registry;
+
+const BACK_PRESSURE: &str = "jackdaw_topic_backpressure_seconds_total";
 
 const METRICS: [(Flow, &str, &str); 9] = [
     (Flow::BytesIn, "kafka_server_brokertopicmetrics_bytesin_total", "Bytes of batches appended as the leader"),
@@ -64,5 +67,11 @@ pub(crate) fn collect(registry: &Registry, scrape: &mut Scrape) {
         let mut series = scrape.counters(name, help);
         series.add(Labels::NONE, all[flow]);
         labels.iter().zip(&topics).for_each(|(labels, (_, totals))| series.add(labels, totals[flow]));
+    }
+    scrape.omit(BACK_PRESSURE, omitted);
+    let mut series =
+        scrape.counters(BACK_PRESSURE, "Time that the topic's writers were held back, summed over its partitions");
+    for (labels, (_, totals)) in labels.iter().zip(&topics) {
+        series.add(labels, totals[Flow::HeldBackMicros] as f64 / 1e6);
     }
 }

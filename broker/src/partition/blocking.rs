@@ -8,6 +8,7 @@ use jackdaw_storage::{AppendError, Appended, Log, Origin, TxnCheck};
 
 use super::Partition;
 use super::location::LogLocation;
+use super::traffic::Flow;
 use super::workers::off_worker;
 use crate::spawn;
 
@@ -120,8 +121,11 @@ impl Partition {
             if !location.log.is_held_back() || !self.is_leader() {
                 return;
             }
+            let clock = location.handle.queue().clock();
+            let began = clock.monotonic();
             // A change of leader and a failure of the disk send no notification.
             let _ = tokio::time::timeout(TICK, resumed).await;
+            self.traffic().add(Flow::HeldBackMicros, (clock.monotonic() - began).as_micros() as u64);
         }
     }
 

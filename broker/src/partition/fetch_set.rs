@@ -351,7 +351,9 @@ impl FetchSet {
             let mut is_idle = offset >= read.bound && !read.is_redirect();
             let (reader, read_committed) = match client {
                 ReadFor::Consumer(consumer) => {
-                    progress.awaits_disk |= read.is_cold;
+                    if read.is_cold {
+                        (progress.awaits_disk, progress.cold_slot) = (true, progress.cold_slot.or(Some(slot)));
+                    }
                     progress.leaves_records |= progress.bytes < bounds.min_bytes && read.leaves_records(offset);
                     (Reader::Consumer, consumer.read_committed)
                 }

@@ -24,6 +24,8 @@ pub(crate) struct Progress {
     /// A consumer's records are being loaded or downloaded, so its fetch may wait past the deadline. A follower's fetch never
     /// does, because the follower would report its leader as unresponsive.
     pub(super) awaits_disk: bool,
+    /// The slot of a partition whose records are being loaded from the disk for a consumer.
+    pub(crate) cold_slot: Option<usize>,
     /// How long to wait for records before responding to a follower with only the high watermark. Set if the follower's last known high
     /// watermark of some partition is below the log end offset, because the high watermark has then advanced or soon will.
     pub(super) high_watermark_pause: Option<Duration>,

@@ -22,9 +22,11 @@ pub(crate) enum Flow {
     FailedProduceRequests,
     FetchRequests,
     FailedFetchRequests,
+    /// The time that writers were held back, summed over the partitions.
+    HeldBackMicros,
 }
 
-const FLOWS: usize = Flow::FailedFetchRequests as usize + 1;
+const FLOWS: usize = Flow::HeldBackMicros as usize + 1;
 
 /// The rack of a client or a follower, compared with this broker's rack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -132,6 +132,9 @@ tagged_fields! {
     DescribeLogDirsPartition in DescribeLogDirs Response.results.topics.partitions {
         LOG_FACTS: LogFacts = 10_000, "The offsets, segments and compaction statistics of the log.";
     }
+    DescribeClientsResponse in DescribeClients Response {
+        DISK_WAITS: Json = FIRST, "The clients that have recently waited for a disk (`DiskWaitReport`).";
+    }
     ClientConnection in DescribeClients Response.connections {
         OLD_PASSWORD: bool = FIRST, "Whether the SCRAM password has changed since the connection authenticated.";
     }

@@ -1,5 +1,6 @@
 //! Metrics that must add up over the nodes of a cluster, and the health endpoints through startup and shutdown.
 
+mod back_pressure;
 mod neglect;
 mod prometheus;
 

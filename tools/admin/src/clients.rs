@@ -1,8 +1,11 @@
-//! The connections of Jackdaw brokers, and the misuse that they have detected (DescribeClients).
+//! The connections of Jackdaw brokers, the misuse that they have detected, and the clients that wait for a disk (DescribeClients).
+
+mod disk_waits;
 
 use std::collections::BTreeMap;
 
 use jackdaw_client::{Client, ClientError, host_in_address};
+use jackdaw_protocol::disk_wait_report::DiskWait;
 use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::DescribeClientsRequest;
 use jackdaw_protocol::messages::describe_clients_response::{ClientConnection, MisuseFinding};
@@ -10,6 +13,7 @@ use serde::Serialize;
 
 use crate::nodes::count;
 use crate::survey::{Survey, Unknown};
+pub use disk_waits::{DiskWaits, Waited};
 
 /// The connections and misuse findings of all active brokers.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -21,7 +25,18 @@ pub struct Clients {
     /// The number of connections with lower rates that the brokers left out.
     pub omitted: u64,
     pub misuse: Vec<Misused>,
+    #[serde(skip)]
+    pub disk_waits: DiskWaits,
     pub unknown: Vec<Unknown>,
+}
+
+impl Clients {
+    /// The largest [share](Waited::share) of the matching waits. Without one, it is zero only if all brokers have reported.
+    pub fn disk_wait_share(&self, matches: impl Fn(&DiskWait) -> bool) -> Option<f64> {
+        let is_complete = !self.brokers.is_empty() && self.unknown.is_empty() && self.disk_waits.unknown.is_empty();
+        let shares = self.disk_waits.waits.iter().filter(|it| matches(&it.wait)).map(|it| it.share);
+        shares.reduce(f64::max).or(is_complete.then_some(0.0))
+    }
 }
 
 /// One open connection.
@@ -126,7 +141,7 @@ pub async fn list(client: &Client) -> Result<Clients, ClientError> {
     Ok(gather(&Survey::new(client), &brokers, &DescribeClientsRequest::default()).await)
 }
 
-/// The misuse findings of these brokers, without their connections.
+/// The misuse findings and the disk waits of these brokers, without their connections.
 pub(crate) async fn misuse(survey: &Survey<'_>, brokers: &[i32]) -> Clients {
     gather(survey, brokers, &DescribeClientsRequest::default().with_max_connections(0)).await
 }
@@ -139,6 +154,7 @@ async fn gather(survey: &Survey<'_>, brokers: &[i32], request: &DescribeClientsR
         match response {
             Ok(response) => {
                 clients.brokers.push(node);
+                clients.disk_waits.add(node, &response);
                 clients.connections.extend(response.connections.iter().map(|it| Connected::new(node, it)));
                 clients.omitted += count(response.omitted_connections);
                 clients.misuse.extend(response.findings.iter().map(|it| Misused::new(node, it)));

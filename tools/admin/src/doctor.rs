@@ -6,6 +6,7 @@ mod compaction;
 mod consumers;
 mod differences;
 mod discarded;
+mod disk_waits;
 mod diskless;
 mod facts;
 mod finding;
@@ -56,6 +57,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("versions", machines::versions, &[Source::Stats]),
     ("clocks", differences::clocks, &[Source::Stats, Source::SelfReports, Source::Clocks]),
     ("client misuse", misuse::findings, &[Source::Clients]),
+    ("disk waits", disk_waits::findings, &[Source::Clients, Source::DiskWaits]),
     ("mirrors", mirrors::findings, &[Source::Mirrors]),
     ("discarded records", discarded::findings, &[Source::Stats, Source::SelfReports]),
     ("tiered storage", object_store, &[Source::Tiering]),

@@ -17,6 +17,9 @@ use tokio::sync::oneshot;
 use super::{AppendKey, ProduceRun, ResponseEncoder, same_partition};
 use crate::api::ConnectionInfo;
 use crate::broker::Broker;
+use crate::clients::activity::Identity;
+use crate::clients::disk_waits::Access;
+use crate::clients::monitor;
 use crate::net::Outgoing;
 use crate::net::response_queue::ResponseQueue;
 use crate::partition::Records;
@@ -72,7 +75,7 @@ impl ProduceRun {
         // the response queue, where they would block further requests until the followers have replicated them.
         let bytes = if waits_for_disk { size_of_val(&run.outcomes[..]) } else { run.bytes };
         let (broker, connection) = (broker.clone(), connection.clone());
-        let deferred_at = broker.clock.monotonic();
+        let (deferred_at, client) = (broker.clock.monotonic(), monitor::client());
         let task = spawn::task(async move {
             if needs_validation {
                 Box::pin(run.validate(&broker)).await;
@@ -84,7 +87,7 @@ impl ProduceRun {
             if needs_append {
                 run.append(&broker, broker.clock.now_ms());
             }
-            run.append_queued(&broker, deferred_at).await;
+            run.append_queued(&broker, client.as_deref(), deferred_at).await;
             run.begin_transactions(&broker).await;
             run.rejections.end_run();
             // Free the batches, because the response may wait for a long time and does not need them.
@@ -104,7 +107,7 @@ impl ProduceRun {
 
     /// Appends the items that wait for a disk. An item whose request timeout, counted from `deferred_at`, expires before its
     /// append gets REQUEST_TIMED_OUT instead.
-    pub(super) async fn append_queued(&mut self, broker: &Broker, deferred_at: Duration) {
+    pub(super) async fn append_queued(&mut self, broker: &Broker, client: Option<&Identity>, deferred_at: Duration) {
         let clock = &broker.clock;
         let (queued, mut results) = (std::mem::take(&mut self.queued), Vec::new());
         let deadlines = self.deadlines(deferred_at);
@@ -138,7 +141,13 @@ impl ProduceRun {
             };
             let (epoch, due, expired) = match at_once {
                 Some(epoch) => (epoch, group.to_vec(), Vec::new()),
-                None => partition.in_append_queue(records, append).await,
+                None => {
+                    // This includes the wait after another producer of the partition.
+                    let held_back = client.filter(|_| partition.log().is_held_back());
+                    let _wait =
+                        held_back.and_then(|it| broker.clients.begin_disk_wait(it, Access::Write, partition.topic()));
+                    partition.in_append_queue(records, append).await
+                }
             };
             drop((batches, gate));
             // The expired batches are recorded first, because the error of a later batch depends on them.

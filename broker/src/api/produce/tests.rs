@@ -109,7 +109,7 @@ async fn append_late(test: &TestBroker, requests: &[(i16, i32, i64, i32)]) -> Ve
     assert_eq!(run.queued.len(), requests.len());
     let deferred_at = clock.monotonic();
     tokio::time::sleep(Duration::from_millis(2)).await;
-    run.append_queued(test.broker(), deferred_at).await;
+    run.append_queued(test.broker(), None, deferred_at).await;
     run.outcomes.iter().map(|outcome| outcome.error_code).collect()
 }
 

@@ -1,11 +1,12 @@
-//! The metrics of log directories: space, the journal, failures, corruption and discarded records.
+//! The metrics of log directories: space, the journal, bulk IO, failures, corruption and discarded records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use jackdaw_storage::DamagedRange;
+use jackdaw_broker_core::bulk_io::Class;
 use jackdaw_storage::discard::{Reason, Severity};
+use jackdaw_storage::{DamagedRange, Pacer};
 
 use crate::broker::Broker;
 use crate::metrics::scrape::{Labels, Scrape};
@@ -74,6 +75,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, states: &[DirState])
     let help = "Log directories that reject appends because the disk is full";
     scrape.gauge("jackdaw_log_dirs_full", help, dirs().filter(|dir| dir.is_full()).count());
     collect_journal(scrape, broker, states);
+    collect_bulk_io(scrape, broker);
     collect_corruption(scrape, states);
     collect_discarded(scrape, broker);
 }
@@ -89,6 +91,20 @@ fn collect_journal(scrape: &mut Scrape, broker: &Broker, states: &[DirState]) {
     let (used, limit) = dirs().find_map(|dir| dir.buffer_budget()).map_or((0, 0), |it| (it.used(), it.limit()));
     scrape.gauge("jackdaw_journal_buffer_used_bytes", "Memory of the small appends that wait for their segments", used);
     scrape.gauge("jackdaw_journal_buffer_limit_bytes", "The limit of that memory, log.journal.buffer.bytes", limit);
+}
+
+fn collect_bulk_io(scrape: &mut Scrape, broker: &Broker) {
+    let dirs = Vec::from_iter(broker.dir_handles().iter().map(|handle| (labels(handle.dir().path()), &handle.bulk_io)));
+    let help = "Bytes of bulk IO that may be in flight on the log directory's device";
+    scrape.gauge_rows("jackdaw_bulk_io_window_bytes", help, &dirs, |bulk_io| bulk_io.window());
+    let classes = Vec::from_iter(dirs.iter().flat_map(|(labels, bulk_io)| {
+        Class::ALL.map(|class| (labels.with("class", &class.name()), bulk_io.totals(class)))
+    }));
+    let mut series = scrape.counters("jackdaw_bulk_io_bytes_total", "Bytes of bulk IO that the window has admitted");
+    classes.iter().for_each(|(labels, totals)| series.add(labels, totals.bytes));
+    let mut series =
+        scrape.counters("jackdaw_bulk_io_wait_seconds_total", "Time that bulk IO has waited for the window");
+    classes.iter().for_each(|(labels, totals)| series.add(labels, totals.waited.as_secs_f64()));
 }
 
 fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {

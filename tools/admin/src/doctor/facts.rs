@@ -10,7 +10,7 @@ use jackdaw_schemas::registry::audit::Audit;
 
 use super::self_reports::{self, SelfReport};
 use super::{differences, schemas, shared_addresses, symptoms, throttles};
-use crate::clients::{self, Misused};
+use crate::clients::{self, Misused, Waited};
 use crate::groups::lag::GroupLag;
 use crate::mirrors::{self, Mirror};
 use crate::offsets::{self, Key, Lookups, Topics};
@@ -82,6 +82,7 @@ pub(super) enum Source {
     Growth,
     Groups,
     Clients,
+    DiskWaits,
     Mirrors,
     Tiering,
     Balancer,
@@ -108,6 +109,7 @@ pub(super) struct Facts {
     pub(super) growth: BTreeMap<Key, f64>,
     pub(super) groups: Vec<GroupLag>,
     pub(super) misuse: Vec<Misused>,
+    pub(super) disk_waits: Vec<Waited>,
     pub(super) mirrors: Vec<Mirror>,
     pub(super) tiering: Tiering,
     /// The bytes per second that diskless topics replicate directly. Measured only if a broker reports a cause.
@@ -255,6 +257,8 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     let clients = clients::misuse(&survey, &active).await;
     facts.misuse = clients.misuse;
     facts.add_unknown(Source::Clients, clients.unknown);
+    facts.disk_waits = clients.disk_waits.waits;
+    facts.add_unknown(Source::DiskWaits, clients.disk_waits.unknown);
 
     let mirrors = mirrors::gather(&survey, &active, &[]).await.unwrap_or_else(|error| {
         let unknown = vec![Unknown::new("the mirrors", &error)];

@@ -65,7 +65,9 @@ impl Source {
                 or_unknown(Subject::Brokers, status, |status| {
                     broker_sheet(status, problems.as_deref().unwrap_or_default(), &rates, rates_unknown)
                 }),
-                or_unknown(Subject::Topics, topics, |topics| topic_sheet(topics, &rates, rates_unknown)),
+                or_unknown(Subject::Topics, topics, |topics| {
+                    topic_sheet(topics, &rates, rates_unknown, clients.as_ref().ok())
+                }),
                 or_unknown(Subject::Groups, groups, group_sheet),
                 or_unknown(Subject::Clients, clients, client_sheet),
             ],
@@ -116,7 +118,7 @@ fn broker_sheet(status: &Status, problems: &[Problem], rates: &Rates, rates_unkn
     Sheet::new(Subject::Brokers, status.nodes.iter().map(broker).collect(), notes(&status.unknown, rates_unknown))
 }
 
-fn topic_sheet(list: &TopicList, rates: &Rates, rates_unknown: &[Unknown]) -> Sheet {
+fn topic_sheet(list: &TopicList, rates: &Rates, rates_unknown: &[Unknown], clients: Option<&Clients>) -> Sheet {
     let topic = |topic: &TopicSummary| {
         let traffic = rates.topic(&topic.name);
         let values = json!([
@@ -124,6 +126,7 @@ fn topic_sheet(list: &TopicList, rates: &Rates, rates_unknown: &[Unknown]) -> Sh
             traffic.messages_in,
             traffic.bytes_in,
             traffic.bytes_out,
+            clients.and_then(|it| it.disk_wait_share(|wait| wait.topic.as_ref() == Some(&topic.name))),
             topic.bytes,
             topic.partitions,
             topic.records,
@@ -132,7 +135,9 @@ fn topic_sheet(list: &TopicList, rates: &Rates, rates_unknown: &[Unknown]) -> Sh
         ]);
         row(values, topic.under_replicated + topic.without_leader > 0)
     };
-    Sheet::new(Subject::Topics, list.topics.iter().map(topic).collect(), notes(&list.unknown, rates_unknown))
+    let mut notes = notes(&list.unknown, rates_unknown);
+    notes.extend(clients.iter().flat_map(|it| it.unknown.iter().chain(&it.disk_waits.unknown)).map(Unknown::to_string));
+    Sheet::new(Subject::Topics, list.topics.iter().map(topic).collect(), notes)
 }
 
 fn group_sheet(list: &Groups) -> Sheet {
@@ -159,7 +164,7 @@ fn group_sheet(list: &Groups) -> Sheet {
 
 /// One row for all connections that share a client id, host, principal and software. Other nodes are not clients.
 fn client_sheet(list: &Clients) -> Sheet {
-    let mut notes = notes(&list.unknown, &[]);
+    let mut notes = notes(&list.unknown, &list.disk_waits.unknown);
     if list.brokers.is_empty() {
         return Sheet::unknown(Subject::Clients, notes);
     }
@@ -174,7 +179,8 @@ fn client_sheet(list: &Clients) -> Sheet {
         let sum = |rate: fn(&Connected) -> f64| connections.iter().map(|it| rate(it)).sum::<f64>();
         let requests = sum(|it| it.requests_per_second);
         let (bytes_in, bytes_out) = (sum(|it| it.bytes_in_per_second), sum(|it| it.bytes_out_per_second));
-        row(json!([id, requests, bytes_in, bytes_out, connections.len(), host, principal, software]), false)
+        let waited = list.disk_wait_share(|it| (&it.client_id, &it.host, &it.principal) == (id, host, principal));
+        row(json!([id, requests, bytes_in, bytes_out, waited, connections.len(), host, principal, software]), false)
     });
     Sheet::new(Subject::Clients, rows.collect(), notes)
 }

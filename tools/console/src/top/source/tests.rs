@@ -1,4 +1,5 @@
 use jackdaw_admin::groups::lag::PartitionLag;
+use jackdaw_admin::survey::Cause;
 
 use super::*;
 
@@ -31,6 +32,16 @@ fn the_connections_of_a_client_are_summed_and_nodes_are_left_out() {
     let sheet = client_sheet(&Clients { brokers: vec![1], connections, ..Clients::default() });
     assert_eq!(sheet.rows.len(), 1);
     assert_eq!((value(&sheet, 0, "requests_per_second"), value(&sheet, 0, "connections")), (&json!(4.0), &json!(2)));
+}
+
+#[test]
+fn no_disk_wait_is_zero_only_if_every_broker_reports_them() {
+    let mut clients = Clients { brokers: vec![1], connections: vec![Connected::default()], ..Clients::default() };
+    assert_eq!(value(&client_sheet(&clients), 0, "disk_wait_share"), &json!(0.0));
+    let (what, reason) = ("the disk waits".to_owned(), "an earlier release".to_owned());
+    clients.disk_waits.unknown.push(Unknown { what, cause: Cause::Unsupported, reason });
+    let sheet = client_sheet(&clients);
+    assert!(value(&sheet, 0, "disk_wait_share").is_null() && sheet.notes[0].contains("an earlier release"));
 }
 
 #[test]

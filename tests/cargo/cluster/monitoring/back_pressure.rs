@@ -1,0 +1,56 @@
+//! A producer that is faster than the disk is slowed, and the operator can see that.
+
+use std::process::Command;
+
+use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::broker::repository;
+use jackdaw_test_support::scrape::{LISTENER, Scrape};
+use jackdaw_test_support::{Cluster, ClusterOptions, PATIENCE, requests};
+use serde_json::Value;
+use tempfile::TempDir;
+
+/// One node with slow syncs, and with so little memory that a burst ends after 3 MiB.
+fn node_with_slow_disk(scratch: &TempDir) -> Cluster {
+    let library = scratch.path().join("slow_syncs.so");
+    let source = repository().join("tests/cargo/cluster/monitoring/slow_syncs.c");
+    assert!(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status().unwrap().success());
+    let mut cluster = ClusterOptions::nodes(1).set(LISTENER.0, LISTENER.1).set("node.memory.bytes", 64 << 20).prepare();
+    cluster.environment("LD_PRELOAD", library.to_str().unwrap());
+    cluster.start_node(1);
+    cluster
+}
+
+/// The row of `rows` whose `key` is `name`.
+fn find(rows: &Value, key: &str, name: &str) -> Option<Value> {
+    rows.as_array()?.iter().find(|row| row[key] == name).cloned()
+}
+
+#[test]
+fn the_slowed_producer_and_its_topic_are_named_and_the_doctor_passes() {
+    let scratch = TempDir::new().unwrap();
+    let cluster = node_with_slow_disk(&scratch);
+    ["import", "orders"].iter().for_each(|name| cluster.create_topic(name, 1, 1, &[]));
+    let mut importer = cluster.client(1);
+    let request = requests::produce_request("import", 0, 1, Batch::of([vec![0_u8; 500_000]]).bytes());
+    // It ends when the node does.
+    std::thread::spawn(move || while importer.try_call(9, &request, PATIENCE).is_some() {});
+
+    let json = |arguments: &[&str]| serde_json::from_str::<Value>(&cluster.jackdaw(arguments)).unwrap();
+    let advice = cluster.wait_for("the doctor's advice", |cluster| {
+        cluster.produce("orders", 0, &Batch::of(["quiet"]));
+        find(&json(&["doctor", "--json"])["advice"], "kind", "back-pressure")
+    });
+    assert_eq!(advice["summary"], "client test is slowed by back-pressure on topic import");
+
+    let top = json(&["top", "--json", "--interval", "500ms"]);
+    let share = |tab: &str, key, name| find(&top[tab], key, name).unwrap()["disk_wait_share"].as_f64().unwrap();
+    assert!(share("topics", "name", "import") > 0.0 && share("clients", "client_id", "test") > 0.0, "{top:#}");
+    assert_eq!(share("topics", "name", "orders"), 0.0);
+
+    let scrape = Scrape::of(&cluster.said(1));
+    let held_back = |topic: &str| scrape.get(&format!("jackdaw_topic_backpressure_seconds_total{{topic=\"{topic}\"}}"));
+    assert!(held_back("import") > Some(0.0) && held_back("orders") == Some(0.0), "{}", scrape.0);
+    assert!(scrape.all("jackdaw_bulk_io_bytes_total{").iter().sum::<f64>() > 0.0, "{}", scrape.0);
+    assert_eq!(scrape.all("jackdaw_bulk_io_wait_seconds_total{").len(), 3);
+    assert!(scrape.all("jackdaw_bulk_io_window_bytes{")[0] > 0.0);
+}
