@@ -3,13 +3,16 @@
 //!
 //! | a log is due | why |
 //! |---|---|
-//! | 20 s after its first change | Linux would write its pages in one burst after 30 s. Frees its buffer and descriptor. |
+//! | 20 s after its first change | Frees its buffer, its descriptor and its part of the journal. |
 //! | with 4 MiB of new bytes; the oldest, if all have 64 MiB | Recovery would read more, and writers would be held back (`backlog`). |
 //! | when it has rolled | The flush seals the segment, and frees its descriptor and its indexes. |
 //! | when the journal fills up, if it changed before a file was closed | That file can then be reused. |
 //! | when descriptors are short, if it holds one | Only a flush lets it be closed. |
 //!
 //! Logs are flushed in groups, as background work unless writers or the journal wait for them.
+//!
+//! In between, the changed logs are written back every two seconds, without a sync. Linux writes all dirty pages of a file at once
+//! when it has been dirty for 30 s, and a sync does not restart that time, so a busy log must have few.
 
 mod backlog;
 mod queue;
@@ -44,6 +47,8 @@ pub(crate) struct Progress {
     pub(crate) snapshots: HashMap<Key, (Arc<Log>, PendingSnapshots)>,
     /// The end of the queue when a file of the journal was found closed.
     pub(crate) journal_mark: Option<u64>,
+    /// The period in which the changed logs were last written back.
+    pub(crate) written_period: u32,
 }
 
 impl Progress {

@@ -76,6 +76,10 @@ impl Queue {
         }
     }
 
+    pub(crate) fn changed_logs(&self) -> Vec<Key> {
+        self.changed.iter().map(|(log, _)| log.clone()).collect()
+    }
+
     /// The numbers of the logs in the queue. Each log that is added gets the next one.
     pub(crate) fn numbers(&self) -> Range<u64> {
         self.taken..self.taken + self.changed.len() as u64

@@ -3,13 +3,14 @@
 //! After a certain number of flushed bytes, it writes the offset checkpoint files, and then the recovery snapshots of the active
 //! segments. This bounds the work of a recovery, however much was written before the crash.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::LogDir;
 use super::flush::{flush_group, flush_in_groups, unless_gone};
 use crate::checkpointer::{Group, Progress};
-use crate::disk::Work;
+use crate::disk::{Work, Writeback};
 use crate::error::StorageError;
 use crate::journal::{Key, Urgency};
 use crate::log::Log;
@@ -20,6 +21,8 @@ const CHECKPOINT_BYTES: u64 = 128 << 20;
 const CHECKPOINT_BYTES_PER_LOG: u64 = 16 << 10;
 /// A journal file receives frames for at most this many periods of 2 s, so that its size depends only on the write rate.
 const JOURNAL_PERIODS: u32 = 15;
+/// The dirty bytes of a log that are written back before its flush. Fewer would cost more operations, and with more, its flush is due.
+const WRITEBACK_BYTES: Range<u64> = 128 << 10..4 << 20;
 
 impl LogDir {
     /// Sets the callback that signals that [`LogDir::run_checkpointer`] is due. It may run under a log's lock.
@@ -38,6 +41,9 @@ impl LogDir {
             shared.disk.check_open()?;
             self.close_excess_files();
             let period = shared.disk.period.load(Ordering::Relaxed);
+            if std::mem::replace(&mut progress.written_period, period) != period {
+                self.write_back_changed();
+            }
             // A failure to reuse a journal file must not stop the flushes.
             let tended = self.reuse_journal(progress, period);
             let journal = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
@@ -97,6 +103,15 @@ impl LogDir {
         }
         progress.snapshots.values_mut().for_each(|(log, snapshots)| snapshots.store(log));
         Ok(())
+    }
+
+    fn write_back_changed(&self) {
+        let logs = self.shared.checkpointer.queue.lock().changed_logs();
+        let mut writeback = Writeback::new(&self.shared.disk, Work::Checkpoint);
+        for log in self.named(&logs) {
+            let file = log.dirty_file().filter(|file| WRITEBACK_BYTES.contains(&file.unwritten_bytes()));
+            file.inspect(|file| writeback.add(log.topic(), file));
+        }
     }
 
     fn named(&self, keys: &[Key]) -> Vec<Arc<Log>> {
