@@ -143,6 +143,7 @@ impl LogDir {
             synced_logs,
             discarded: Default::default(),
             checkpointer: Default::default(),
+            creations: Default::default(),
         });
         shared.discarded.load(&shared.disk)?;
         let interrupted = future::remove_unfinished(&shared)?;

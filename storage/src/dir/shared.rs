@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -20,7 +20,7 @@ use crate::checkpoint::{
 use crate::checkpointer::Checkpointer;
 use crate::config::LogConfig;
 use crate::discard::{Entry, Reason, Records, Store};
-use crate::disk::{Disk, What, Work};
+use crate::disk::{Disk, What, Work, Writeback};
 use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::journal::{Journal, Key};
@@ -30,6 +30,10 @@ use crate::producers::Producers;
 use crate::segment::{End, Segment};
 use crate::suspects::Suspects;
 use crate::synced_logs::SyncedLogs;
+
+/// The directory is synced after this many new logs. Otherwise one commit of the file system would write the metadata of thousands,
+/// and a sync of the journal could wait for it.
+const CREATIONS_PER_SYNC: u32 = 128;
 
 /// The logs of a directory, by topic and partition.
 pub(super) type Logs = BTreeMap<(Arc<str>, i32), Arc<Log>>;
@@ -56,6 +60,7 @@ pub(crate) struct Shared {
     pub(super) synced_logs: SyncedLogs,
     pub(super) discarded: Store,
     pub(super) checkpointer: Checkpointer,
+    pub(super) creations: AtomicU32,
 }
 
 impl Shared {
@@ -106,6 +111,11 @@ impl Shared {
         let is_unlisted = self.synced_logs.lacks(&key);
         self.settle_cleaned()?;
         self.disk.rename_deleted_logs(topic, partition)?;
+        if self.disk.pacer().is_some()
+            && (self.creations.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(CREATIONS_PER_SYNC)
+        {
+            Writeback::new(&self.disk, Work::Flush).run(topic, || self.disk.sync_dir(self.disk.root()))?;
+        }
         let mut logs = self.logs.lock();
         if logs.contains_key(&key) || self.disk.exists(&path)? {
             return Err(StorageError::Exists { path });
