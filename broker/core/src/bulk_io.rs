@@ -8,7 +8,7 @@
 //!
 //! # Invariants
 //!
-//! - If no piece is in flight, the next one is admitted. A piece leaves the window after [`OVERDUE`], even if it is still in flight. So
+//! - If no piece is in flight, the next one is admitted. If none ends for [`OVERDUE`], those in flight leave the window. So
 //!   a hung file or a thread without CPU time delays other work only that long, and a permit is never part of a deadlock.
 //! - A wait for a permit is not the disk's delay. The detectors in [`health`](crate::health) see only a [`Meter`]'s times.
 
@@ -26,7 +26,7 @@ use fair_queue::FairQueue;
 pub use meter::Meter;
 use window::Window;
 
-/// A piece that has been in flight for this long no longer counts.
+/// A piece no longer counts once it has been in flight for this long while no other has ended.
 pub const OVERDUE: Duration = Duration::from_millis(100);
 /// A smaller operation takes as long as transferring this many bytes: 125 MB/s at 3,000 operations a second is 42 kB.
 const LEAST_COST: u64 = 32 << 10;
@@ -69,6 +69,7 @@ pub struct Scheduler<T> {
     in_flight: BTreeMap<PieceId, Piece>,
     /// The cost of the pieces in flight that are not overdue.
     used: u64,
+    last_ended_at: Duration,
     requests: u64,
 }
 
@@ -80,6 +81,7 @@ impl<T> Default for Scheduler<T> {
             waiting: FairQueue::default(),
             in_flight: BTreeMap::new(),
             used: 0,
+            last_ended_at: Duration::ZERO,
             requests: 0,
         }
     }
@@ -108,7 +110,9 @@ impl<T> Scheduler<T> {
         if self.waiting.is_empty() {
             return;
         }
-        for piece in self.in_flight.values_mut().filter(|it| !it.is_overdue && now >= it.admitted_at + OVERDUE) {
+        let is_due =
+            |piece: &&mut Piece| !piece.is_overdue && now >= piece.admitted_at.max(self.last_ended_at) + OVERDUE;
+        for piece in self.in_flight.values_mut().filter(is_due) {
             (piece.is_overdue, self.used) = (true, self.used - piece.cost());
         }
         let window = self.window.bytes(now);
@@ -141,6 +145,7 @@ impl<T> Scheduler<T> {
     /// Completes or cancels a request. Call [`Scheduler::admit`] afterwards.
     pub fn end(&mut self, now: Duration, id: PieceId) {
         let Some(piece) = self.in_flight.remove(&id) else { return self.waiting.remove(id) };
+        self.last_ended_at = now;
         self.used -= if piece.is_overdue { 0 } else { piece.cost() };
         if piece.is_transfer
             && let Some(time) = self.meter.end(now, piece.cost())

@@ -127,6 +127,13 @@ fn bulk_io_alone_has_the_whole_device_and_delays_the_first_commit_by_ten_millise
 }
 
 #[test]
+fn queue_of_a_very_slow_device_stays_within_the_window() {
+    let mut model = Model::new(Device::new(MS, 6.0), &[IMPORT], false);
+    model.run(10_000 * MS);
+    assert_eq!(model.scheduler.in_flight.len(), 2);
+}
+
+#[test]
 fn window_shrinks_again_after_a_time_of_high_latency() {
     let mut model = Model::new(Device::new(30 * MS, 125.0), &[IMPORT], true);
     model.run(30_000 * MS);
