@@ -178,3 +178,21 @@ fn replication_is_counted_apart_from_clients_and_forwarded_errors_where_the_clie
     let scrape = Scrape::of(&cluster.said(forwarder));
     assert!(scrape.0.contains("jackdaw_request_errors_total{api=\"CreateTopics\","), "{}", scrape.0);
 }
+
+#[test]
+fn heavy_topic_moves_to_its_own_connections_without_a_gap_or_a_change_of_the_isr() {
+    let cluster = ClusterOptions::nodes(3).set(LISTENER.0, LISTENER.1).start();
+    cluster.create_topic("quiet", 3, 3, &[("min.insync.replicas", "3")]);
+    (0..3).for_each(|partition| _ = cluster.produce("quiet", partition, &numbered(0, 1)));
+    cluster.create_topic("heavy", 1, 3, &[("min.insync.replicas", "3")]);
+    let (producer, leader) = (Producer::new(&cluster), cluster.leader("heavy", 0));
+    cluster.produce("heavy", 0, &producer.batch(0, 1));
+    let metric = |name| Scrape::of(&cluster.said(leader)).all(name).iter().sum::<f64>();
+    let sessions = "kafka_server_fetchsessioncache_numincrementalfetchsessions";
+    let before = metric(sessions);
+    // Each of these batches has about 200 kB.
+    (0..10).for_each(|number| _ = cluster.produce("heavy", 0, &producer.batch(1 + number * 10_000, 10_000)));
+    assert!(metric(sessions) >= before + 2.0, "each follower has a second session");
+    assert_eq!(metric("kafka_server_replicamanager_isrshrinks_total"), 0.0);
+    assert_eq!(texts(&cluster.read_all("heavy", 0)), expected(100_001), "[DATA_LOSS]");
+}

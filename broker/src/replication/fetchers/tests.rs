@@ -124,3 +124,22 @@ async fn a_fetcher_that_panics_is_replaced_by_one_that_takes_over_its_partitions
     drop(in_jobs);
     until("the next fetcher may continue", || waiting() == 0).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_partitions_of_a_bulk_topic_move_to_its_lane_except_those_that_catch_up() {
+    let (broker, mut fetchers) = of_sixteen_partitions().await;
+    let key = *fetchers.places.keys().next().unwrap();
+    broker.create("quiet", 1, &[]);
+    fetchers.assign(broker.broker().topics.partition("quiet", 0).unwrap(), RoleTask::Follow { leader: 2, epoch: 0 });
+    let sizes = |fetchers: &Fetchers| {
+        let size = |traffic| fetchers.places.values().filter(|place| place.3 == traffic).count();
+        [Traffic::InSync, Traffic::Bulk(0), Traffic::CatchUp].map(size)
+    };
+    fetchers.note_move(key, Move::To(Traffic::CatchUp));
+    fetchers.note_move(key, Move::Bulk);
+    assert_eq!(sizes(&fetchers), [1, 15, 1]);
+    fetchers.relocate(key, Move::To(Traffic::InSync));
+    assert_eq!(sizes(&fetchers), [1, 16, 0]);
+    fetchers.bulk.take_quiet(Duration::MAX).into_iter().for_each(|topic| fetchers.relocate_topic(topic));
+    assert_eq!(sizes(&fetchers), [17, 0, 0]);
+}
