@@ -72,13 +72,19 @@ impl Checkpointer {
     }
 
     pub(crate) fn add_bytes(&self, disk: &Disk, log: Key, bytes: u64) {
-        let begins_to_hold = self.change_backlog(disk, |backlog| backlog.add(&log.0, bytes)) == (false, true);
-        if self.queue.lock().add_bytes(log, bytes) || begins_to_hold {
+        let (_, limit) = self.backlog_and_limit(disk);
+        if self.queue.lock().add_bytes(log, bytes, limit) {
             self.wake();
         }
     }
 
-    pub(crate) fn remove_bytes(&self, disk: &Disk, topic: &str, bytes: u64) {
+    pub(crate) fn add_backlog(&self, disk: &Disk, topic: &Arc<str>, bytes: u64) {
+        if self.change_backlog(disk, |backlog| backlog.add(topic, bytes)) == (false, true) {
+            self.wake();
+        }
+    }
+
+    pub(crate) fn remove_backlog(&self, disk: &Disk, topic: &str, bytes: u64) {
         if let (true, _) = self.change_backlog(disk, |backlog| backlog.remove(topic, bytes)) {
             disk.pacer.get().inspect(|pacer| pacer.resume_writers());
         }
@@ -96,8 +102,9 @@ impl Checkpointer {
         self.backlog.lock().is_held_back(topic)
     }
 
-    pub(crate) fn backlog_limit(&self, disk: &Disk) -> u64 {
-        self.backlog.lock().limit(burst_bytes(disk), disk.period.load(Ordering::Relaxed))
+    pub(crate) fn backlog_and_limit(&self, disk: &Disk) -> (u64, u64) {
+        let backlog = self.backlog.lock();
+        (backlog.total(), backlog.limit(burst_bytes(disk), disk.period.load(Ordering::Relaxed)))
     }
 
     pub(crate) fn wake(&self) {

@@ -51,7 +51,7 @@ mod verify;
 pub(crate) mod writeback;
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -121,6 +121,8 @@ pub struct Log {
     removal: Removal,
     /// The number of truncations since the log was opened.
     truncations: AtomicU32,
+    /// The bytes that were appended to the file, and that no flush has taken yet. Changed under the append lock.
+    backlog: AtomicU64,
     /// The corruption that startup found. Boxed, because few logs are corrupt.
     damage: Option<Box<Damage>>,
 }
@@ -167,8 +169,6 @@ pub(crate) struct Writer {
     /// `writeback`).
     unreported_bytes: u32,
     bytes_since_snapshot: u32,
-    /// The reported bytes that no flush has taken yet.
-    backlog: u64,
 }
 
 impl Writer {
@@ -196,7 +196,6 @@ impl Writer {
             is_queued: false,
             unreported_bytes: 0,
             bytes_since_snapshot: 0,
-            backlog: 0,
         }
     }
 
@@ -269,6 +268,7 @@ impl Log {
             retention_check_ms: AtomicI64::new(i64::MAX),
             removal: Removal::default(),
             truncations: AtomicU32::new(0),
+            backlog: AtomicU64::new(0),
             damage: parts.damage.map(Box::new),
         }
     }

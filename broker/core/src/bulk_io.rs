@@ -44,13 +44,11 @@ pub struct Piece {
     /// At most the requested bytes.
     pub bytes: u64,
     pub admitted_at: Duration,
-    /// Whether its duration shows the device's speed.
-    pub is_transfer: bool,
     is_overdue: bool,
 }
 
 impl Piece {
-    pub fn cost(&self) -> u64 {
+    fn cost(&self) -> u64 {
         self.bytes.max(LEAST_COST)
     }
 }
@@ -120,14 +118,11 @@ impl<T> Scheduler<T> {
             let (free, size) = (window.saturating_sub(self.used), |request: &Request<T>| request.bytes.min(window / 2));
             let cost = |request: &Request<T>| Some(size(request).max(LEAST_COST)).filter(|cost| *cost <= free);
             let Some((id, request)) = self.waiting.pop_if(cost) else { break };
-            let is_transfer = request.work != Work::Deletion;
-            let piece = Piece { bytes: size(&request), admitted_at: now, is_transfer, is_overdue: false };
+            let piece = Piece { bytes: size(&request), admitted_at: now, is_overdue: false };
             if piece.bytes < request.bytes {
                 self.window.note_demand();
             }
-            if is_transfer {
-                self.meter.begin(now);
-            }
+            self.meter.begin(now, piece.bytes);
             self.used += piece.cost();
             self.in_flight.insert(id, piece);
             wake(request.waiter);
@@ -147,9 +142,7 @@ impl<T> Scheduler<T> {
         let Some(piece) = self.in_flight.remove(&id) else { return self.waiting.remove(id) };
         self.last_ended_at = now;
         self.used -= if piece.is_overdue { 0 } else { piece.cost() };
-        if piece.is_transfer
-            && let Some(time) = self.meter.end(now, piece.cost())
-        {
+        if let Some(time) = self.meter.end(now, piece.bytes) {
             self.window.note_time_per_mib(time);
         }
     }

@@ -181,8 +181,9 @@ impl Permit for Request {
             let totals = &mut measured.totals[Class::of(self.work) as usize];
             totals.bytes += piece.bytes;
             totals.waited += piece.admitted_at - self.requested_at;
-            if piece.is_transfer {
-                measured.meter.begin(self.device.clock.monotonic());
+            // Removing a large file takes long without any delay of the disk.
+            if self.work != Work::Deletion {
+                measured.meter.begin(self.device.clock.monotonic(), piece.bytes);
             }
             piece
         };
@@ -196,9 +197,9 @@ impl Drop for Request {
         scheduler.end(now, self.id);
         self.device.admit(&mut scheduler);
         drop(scheduler);
-        if let Some(piece) = self.piece.get().filter(|piece| piece.is_transfer) {
+        if let Some(piece) = self.piece.get().filter(|_| self.work != Work::Deletion) {
             let mut measured = self.measured.lock();
-            let time = measured.meter.end(now, piece.cost());
+            let time = measured.meter.end(now, piece.bytes);
             measured.fastest_mib = measured.fastest_mib.into_iter().chain(time).min();
         }
     }

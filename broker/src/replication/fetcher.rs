@@ -52,6 +52,9 @@ const DISK_PATIENCE: Duration = Duration::from_millis(250);
 const JOB_POLL: Duration = Duration::from_millis(5);
 /// A partition with this many bytes in a response may have been limited by its fetch size.
 const BULK_BYTES: usize = 512 << 10;
+/// After a fetcher has appended this many bytes without waiting for their syncs, it waits once. So a catch-up builds no backlog, for
+/// which its topic's producers would be held back.
+const OVERLAP_BYTES: usize = 4 << 20;
 /// The maximum number of concurrent truncations in one fetcher.
 const TRUNCATIONS_MAX: usize = 4;
 
@@ -77,6 +80,8 @@ pub(super) struct Fetcher {
     /// The append jobs that a round has stopped waiting for, by log directory. Each directory has at most one.
     late_jobs: Vec<(DirId, AbortHandle)>,
     truncation_permits: Arc<Semaphore>,
+    /// The bytes that catching-up replicas have appended since the fetcher last waited for their syncs.
+    overlapped_bytes: usize,
     /// The partitions of the next request whose syncs run concurrently with it.
     overlapped: Vec<Arc<Partition>>,
     log_starts: LogStarts,
@@ -127,6 +132,7 @@ impl Fetcher {
             jobs: JoinSet::new(),
             late_jobs: Vec::new(),
             truncation_permits: Arc::new(Semaphore::new(TRUNCATIONS_MAX)),
+            overlapped_bytes: 0,
             overlapped: Vec::new(),
             log_starts: LogStarts::default(),
             has_deferred: false,
@@ -244,6 +250,9 @@ impl Fetcher {
             // Start these syncs without waiting. If one fails, the next awaited sync reports the failure.
             sync_replicas(&std::mem::take(&mut self.overlapped), Duration::ZERO).await;
         }
+        if self.overlapped_bytes >= OVERLAP_BYTES {
+            self.overlapped_bytes = 0;
+        }
         self.log_starts.start_if_due(now);
     }
 
@@ -272,7 +281,7 @@ impl Fetcher {
             return None;
         };
         let (followed, is_accepted, is_bulk) = (replica.followed.clone(), replica.is_accepted, replica.is_bulk);
-        let may_overlap = replica.is_catching_up && !replica.has_slow_sync;
+        let may_overlap = replica.is_catching_up && self.overlapped_bytes < OVERLAP_BYTES && !replica.has_slow_sync;
         let is_throttled = is_throttled(&self.broker, &key, replica) && !replica.unthrottled.covers_last_response();
         if !followed.turn.has_come() || replica.recovery.must_wait(&self.broker, &followed.partition, now) {
             self.defer(key);
@@ -628,6 +637,7 @@ impl Fetcher {
         replica.is_catching_up = matches!(result, RoundResult::Fine { bytes: 1.., lag: 1.. });
         match result {
             RoundResult::Fine { bytes, lag } => {
+                self.overlapped_bytes += if replica.is_catching_up { bytes } else { 0 };
                 if !is_throttled(&self.broker, &key, replica) {
                     replica.unthrottled = NewRecords::default();
                 } else if is_adding(&self.broker.topics.image(), key.0, key.1, self.broker.node_id()) {

@@ -1,16 +1,18 @@
 //! Which topics must stop appending until the disk has caught up. Pure.
 //!
-//! The *backlog* is what was appended and not flushed. Up to a limit, a burst goes to memory. Above it, the topics with at least half
+//! The *backlog* is what was appended to files and not flushed; buffered appends are bounded by the journal. Up to a limit, a burst goes to memory. Above it, the topics with at least half
 //! of the largest backlog are *held back*, so a sustained writer runs at the disk's speed, and the others never wait. That also ends a
 //! writeback that follows its writer.
 //!
 //! Linux writes all dirty pages of a file at once when the file has been dirty for 30 s, and no pacing applies to that. So once a burst
-//! has turned out to be sustained, the limit is an eighth.
+//! has turned out to be sustained, the limit is an eighth, though enough for
+//! efficient flushes.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 const SUSTAINED_SHARE: u64 = 8;
+const SUSTAINED_LEAST: u64 = 32 << 20;
 /// The limit stays low for this many periods of 2 s after it was last exceeded.
 const SUSTAINED_PERIODS: u32 = 5;
 
@@ -41,7 +43,11 @@ impl Backlog {
     /// The limit in this period, if a burst may have `burst_bytes`.
     pub(crate) fn limit(&self, burst_bytes: u64, period: u32) -> u64 {
         let is_sustained = self.exceeded_period.is_some_and(|then| period.wrapping_sub(then) <= SUSTAINED_PERIODS);
-        if is_sustained { burst_bytes / SUSTAINED_SHARE } else { burst_bytes }
+        if is_sustained { (burst_bytes / SUSTAINED_SHARE).max(SUSTAINED_LEAST).min(burst_bytes) } else { burst_bytes }
+    }
+
+    pub(crate) fn total(&self) -> u64 {
+        self.total
     }
 
     /// Decides which topics are held back, and returns whether any is. Must follow each change.

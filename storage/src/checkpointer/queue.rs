@@ -24,8 +24,6 @@ pub(crate) struct Group {
     /// Taken from the queue.
     pub(crate) old: Vec<Key>,
     pub(crate) bytes: u64,
-    /// Writers wait for the flush, or soon will.
-    pub(crate) is_urgent: bool,
 }
 
 struct Unflushed {
@@ -60,12 +58,12 @@ impl Queue {
         was_empty
     }
 
-    /// Returns whether the checkpointer must be woken, because a log has become due.
-    pub(crate) fn add_bytes(&mut self, log: Key, bytes: u64) -> bool {
-        let passes = |before: u64, limit: u64| before < limit && before + bytes >= limit;
+    /// Returns whether the checkpointer must be woken, because a log has become due. Writers are held back above `limit` bytes.
+    pub(crate) fn add_bytes(&mut self, log: Key, bytes: u64, limit: u64) -> bool {
+        let passes = |before: u64, mark: u64| before < mark && before + bytes >= mark;
         self.reports += 1;
         let entry = self.unflushed.entry(log).or_insert(Unflushed { order: self.reports, bytes: 0 });
-        let is_due = passes(self.bytes, TOTAL_BYTES) || passes(entry.bytes, LOG_BYTES);
+        let is_due = passes(self.bytes, TOTAL_BYTES.min(limit / 2)) || passes(entry.bytes, LOG_BYTES);
         (self.bytes, entry.bytes) = (self.bytes + bytes, entry.bytes + bytes);
         is_due
     }
@@ -91,7 +89,7 @@ impl Queue {
         let total_bytes = TOTAL_BYTES.min(limit / 2);
         let max_bytes =
             if urgency == Urgency::High || self.bytes >= 2 * total_bytes { BEHIND_BYTES } else { LOG_BYTES };
-        let mut group = Group { is_urgent: urgency == Urgency::High || self.bytes >= limit / 2, ..Group::default() };
+        let mut group = Group::default();
         self.take_large(&mut group, max_bytes, self.bytes >= total_bytes);
         let max_rolled = group.bytes + max_bytes;
         while group.large.len() < GROUP_LOGS * 3 / 4 && group.bytes < max_rolled {

@@ -47,9 +47,11 @@ impl LogDir {
             // A failure to reuse a journal file must not stop the flushes.
             let tended = self.reuse_journal(progress, period);
             let journal = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
-            let limit = shared.checkpointer.backlog_limit(&shared.disk);
+            let (backlog, limit) = shared.checkpointer.backlog_and_limit(&shared.disk);
             let Some(group) = queue.lock().take_group(period, journal, limit) else { break tended };
-            self.flush_due(progress, &group)?;
+            // Writers wait for an urgent flush, or soon will.
+            let is_urgent = journal.1 == Urgency::High || backlog >= limit / 2;
+            self.flush_due(progress, &group, if is_urgent { Work::Flush } else { Work::Checkpoint })?;
         };
         progress.advance_snapshots();
         let is_waiting = !progress.snapshots.is_empty() || !queue.lock().numbers().is_empty();
@@ -76,7 +78,7 @@ impl LogDir {
         journal.erase_unused(&self.shared.disk)
     }
 
-    fn flush_due(&self, progress: &mut Progress, group: &Group) -> Result<(), StorageError> {
+    fn flush_due(&self, progress: &mut Progress, group: &Group, work: Work) -> Result<(), StorageError> {
         let (shared, mut logs) = (&self.shared, self.named(&group.old));
         logs.iter().for_each(|log| log.note_dequeued());
         logs.extend(self.named(&group.large));
@@ -84,7 +86,7 @@ impl LogDir {
             let pending = progress.snapshots.entry(log.key()).or_insert_with(|| (Arc::clone(log), Default::default()));
             pending.1.capture(&pending.0);
         }
-        let (work, mut flushed) = (if group.is_urgent { Work::Flush } else { Work::Checkpoint }, Ok(()));
+        let mut flushed = Ok(());
         for (at, result) in flush_group(&shared.disk, &logs, work) {
             if let Err(error) = unless_gone(result)
                 && logs[at].quarantine().is_none()

@@ -16,6 +16,8 @@ use crate::log::{EpochFile, FlushJob, Log, Scope};
 pub(super) const SYNCS_AT_ONCE: usize = 8;
 /// Above this many dirty logs, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
+/// A writeback leaves this many bytes to the sync, if its writer appends as many during each pass.
+const STEADY_BYTES: u64 = 1 << 20;
 
 /// The result of each log's flush, with the log's index in the input, in any order.
 type Flushed = Vec<(usize, Result<i64, StorageError>)>;
@@ -45,13 +47,14 @@ pub(super) fn write_back(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed 
     let mut writeback = Writeback::new(disk, work);
     let failures =
         logs.iter().enumerate().filter_map(|(at, log)| Some((at, Err(log.write_back(&mut writeback).err()?))));
-    let (failures, mut followed) = (failures.collect(), 0);
+    let (failures, mut followed, mut before) = (failures.collect(), 0, u64::MAX);
     writeback.finish();
     while let Some(pacer) = disk.pacer().filter(|_| disk.failure().is_none()) {
         let left: u64 = logs.iter().map(|log| log.unwritten_bytes()).sum();
         followed += left;
-        // The second limit is for the few writers that do not wait, such as coordinators.
-        if left <= pacer.window() / 2 || followed > 2 * pacer.burst_bytes() {
+        let is_steady = (std::mem::replace(&mut before, left)..=STEADY_BYTES).contains(&left);
+        // The last limit is for the few writers that do not wait, such as coordinators.
+        if left <= pacer.window() / 2 || is_steady || followed > 2 * pacer.burst_bytes() {
             break;
         }
         logs.iter().for_each(|log| _ = log.dirty_file().inspect(|file| writeback.add(log.topic(), file)));

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::cleaned::Cleaned;
 use super::corruption::FoundDamage;
-use super::flush::{SYNC_TOGETHER_MIN, SYNCS_AT_ONCE, flush_many, write_back};
+use super::flush::{SYNC_TOGETHER_MIN, SYNCS_AT_ONCE, flush_many};
 use super::parallel::in_parallel;
 use super::recovery_point::lower_in_place;
 use super::retention_schedule::RetentionSchedule;
@@ -237,7 +237,9 @@ impl Shared {
             if self.disk.syncs_together(logs.len(), SYNC_TOGETHER_MIN) {
                 all.extend(self.logs.lock().values().filter(|log| log.unwritten_bytes() > 0).cloned());
             }
-            write_back(&self.disk, &all, Work::Flush);
+            let mut writeback = Writeback::new(&self.disk, Work::Flush);
+            // The flush meets the errors again.
+            all.iter().for_each(|log| drop(log.write_back(&mut writeback)));
         }
     }
 
@@ -366,8 +368,12 @@ impl Directory for Shared {
         self.checkpointer.add_bytes(&self.disk, log.key(), bytes.into());
     }
 
-    fn count_flushed(&self, log: &Log, bytes: u64) {
-        self.checkpointer.remove_bytes(&self.disk, log.topic(), bytes);
+    fn add_backlog(&self, log: &Log, bytes: u64) {
+        self.checkpointer.add_backlog(&self.disk, log.topic_arc(), bytes);
+    }
+
+    fn remove_backlog(&self, log: &Log, bytes: u64) {
+        self.checkpointer.remove_backlog(&self.disk, log.topic(), bytes);
     }
 
     fn count_roll(&self, log: &Log) {

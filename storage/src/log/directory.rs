@@ -24,8 +24,9 @@ pub(crate) trait Directory: Send + Sync {
     fn queue_for_flush(&self, log: &Log);
     /// Counts newly appended bytes for the checkpointer.
     fn count_unflushed(&self, log: &Log, bytes: u32);
-    /// Reports that bytes which were counted as unflushed no longer are.
-    fn count_flushed(&self, log: &Log, bytes: u64);
+    /// Counts bytes that writers may be [held back](Log::is_held_back) for, until they are removed.
+    fn add_backlog(&self, log: &Log, bytes: u64);
+    fn remove_backlog(&self, log: &Log, bytes: u64);
     /// Makes the log's flush due, because it has rolled.
     fn count_roll(&self, log: &Log);
     /// See [`Log::is_held_back`].

@@ -217,7 +217,7 @@ impl Log {
             sync_names: std::mem::take(&mut writer.names_dirty) || makes_files,
             epochs,
             fresh: std::mem::take(&mut writer.fresh),
-            backlog: std::mem::take(&mut writer.backlog),
+            backlog: self.take_backlog(writer),
         })
     }
 }

@@ -65,6 +65,11 @@ impl PendingSnapshots {
     }
 }
 
+/// The part of a log's backlog that its directory knows.
+fn reported(backlog: u64) -> u64 {
+    backlog - backlog % u64::from(REPORTED_BYTES)
+}
+
 impl Log {
     /// Queues the log for a flush by the checkpointer, even if nothing was appended.
     pub fn flush_in_background(&self) {
@@ -85,24 +90,30 @@ impl Log {
         self.shared.upgrade().inspect(|shared| shared.count_roll(self));
     }
 
-    /// Whether the log's topic is so far ahead of the disk that its writers must wait, until [`crate::Pacer::resume_writers`].
+    /// Whether the log's topic is so far ahead of the disk that this log's writers must wait, until [`crate::Pacer::resume_writers`].
     /// Appends themselves never wait for this.
     #[inline]
     pub fn is_held_back(&self) -> bool {
         self.disk.holds_back.load(Ordering::Relaxed)
+            && reported(self.backlog.load(Ordering::Relaxed)) > 0
             && self.check_writable().is_ok()
             && self.shared.upgrade().is_some_and(|shared| shared.is_held_back(self))
     }
 
+    /// Takes the bytes to pass to [`Log::reduce_backlog`] once they are flushed.
+    pub(super) fn take_backlog(&self, _locked: &Writer) -> u64 {
+        reported(self.backlog.swap(0, Ordering::Relaxed))
+    }
+
     pub(super) fn reduce_backlog(&self, bytes: u64) {
         if bytes > 0 {
-            self.shared.upgrade().inspect(|shared| shared.count_flushed(self, bytes));
+            self.shared.upgrade().inspect(|shared| shared.remove_backlog(self, bytes));
         }
     }
 
     /// For a log that the checkpointer does not flush.
     pub(crate) fn clear_backlog(&self) {
-        let bytes = std::mem::take(&mut self.writer.lock().backlog);
+        let bytes = self.take_backlog(&self.writer.lock());
         self.reduce_backlog(bytes);
     }
 
@@ -120,13 +131,19 @@ impl Log {
         if writer.unreported_bytes >= if is_buffered { SNAPSHOT_INTERVAL as u32 } else { REPORTED_BYTES } {
             self.report_for_writeback(writer);
         }
+        if !is_buffered {
+            let before = self.backlog.load(Ordering::Relaxed);
+            self.backlog.store(before + u64::from(bytes), Ordering::Relaxed);
+            if let added @ 1.. = reported(before + u64::from(bytes)) - reported(before) {
+                self.shared.upgrade().inspect(|shared| shared.add_backlog(self, added));
+            }
+        }
     }
 
     #[cold]
     fn report_for_writeback(&self, writer: &mut Writer) {
         let bytes = std::mem::take(&mut writer.unreported_bytes);
         writer.bytes_since_snapshot = writer.bytes_since_snapshot.saturating_add(bytes);
-        writer.backlog += u64::from(bytes);
         if let Some(shared) = self.shared.upgrade() {
             shared.count_unflushed(self, bytes);
         }

@@ -130,7 +130,17 @@ fn bulk_io_alone_has_the_whole_device_and_delays_the_first_commit_by_ten_millise
 fn queue_of_a_very_slow_device_stays_within_the_window() {
     let mut model = Model::new(Device::new(MS, 6.0), &[IMPORT], false);
     model.run(10_000 * MS);
-    assert_eq!(model.scheduler.in_flight.len(), 2);
+    assert!(model.scheduler.in_flight.len() <= 2);
+}
+
+#[test]
+fn slow_small_operations_are_not_taken_for_a_slow_transfer() {
+    let mut meter = Meter::default();
+    for (began, ended, bytes, time) in [(0, 500, 1, None), (500, 508, MIB, Some(8 * MS))] {
+        meter.begin(began * MS, bytes);
+        assert_eq!(meter.stalled_for(ended * MS), (ended - began) * MS);
+        assert_eq!(meter.end(ended * MS, bytes), time);
+    }
 }
 
 #[test]

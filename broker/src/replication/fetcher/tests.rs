@@ -338,8 +338,9 @@ async fn a_fetch_offset_is_sent_only_after_the_records_below_it_are_synced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replica_below_the_high_watermark_fetches_during_its_sync() {
-    for (high_watermark, is_mirror, is_requested) in [(2, false, true), (1, false, false), (2, true, false)] {
+async fn replica_below_the_high_watermark_fetches_during_its_sync_within_a_limit() {
+    let cases = [(2, 0, false, true), (1, 0, false, false), (2, OVERLAP_BYTES, false, false), (2, 0, true, false)];
+    for (high_watermark, overlapped_bytes, is_mirror, is_requested) in cases {
         let (broker, hang) = TestBroker::with_two_dirs(&[]).await;
         broker.create("t", 1, &[]);
         if is_mirror {
@@ -348,7 +349,8 @@ async fn replica_below_the_high_watermark_fetches_during_its_sync() {
         }
         let (key, own) = partition_of(&broker, 0);
         let (mut fetcher, mut response) = (fetcher_of(&broker, [(key, own.clone())]), one_record(key.0));
-        response.responses[0].partitions[0].high_watermark = high_watermark;
+        (fetcher.overlapped_bytes, response.responses[0].partitions[0].high_watermark) =
+            (overlapped_bytes, high_watermark);
         hang.begin(jackdaw_storage::Operation::Sync, "t-0");
         fetcher.take(response).await;
         fetcher.update_session().await;

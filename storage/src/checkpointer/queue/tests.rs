@@ -22,8 +22,8 @@ fn next(queue: &mut Queue, period: u32, mark: u64, urgency: Urgency) -> Vec<i32>
 #[test]
 fn busy_log_is_due_at_once_and_a_slow_one_after_20_seconds() {
     let mut queue = queue_of(2);
-    assert!(!queue.add_bytes(log(0), MIB) && !queue.add_bytes(log(1), 3 * MIB));
-    assert!(queue.add_bytes(log(1), MIB));
+    assert!(!queue.add_bytes(log(0), MIB, u64::MAX) && !queue.add_bytes(log(1), 3 * MIB, u64::MAX));
+    assert!(queue.add_bytes(log(1), MIB, u64::MAX));
     assert_eq!(next(&mut queue, 0, 0, Urgency::Low), [1]);
     queue.add_log(log(0), 9);
     assert!(next(&mut queue, 9, 0, Urgency::Low).is_empty());
@@ -34,7 +34,7 @@ fn busy_log_is_due_at_once_and_a_slow_one_after_20_seconds() {
 #[test]
 fn oldest_logs_are_due_when_all_together_have_too_much() {
     let mut queue = queue_of(64);
-    let wakeups = Vec::from_iter((0..64).filter(|partition| queue.add_bytes(log(*partition), MIB)));
+    let wakeups = Vec::from_iter((0..64).filter(|partition| queue.add_bytes(log(*partition), MIB, u64::MAX)));
     assert_eq!(wakeups, [63]);
     assert_eq!(next(&mut queue, 0, 0, Urgency::Low), [0, 1, 2, 3]);
     assert!(next(&mut queue, 0, 0, Urgency::Low).is_empty());
@@ -52,7 +52,7 @@ fn journal_that_fills_up_gets_only_the_logs_before_its_mark() {
 #[test]
 fn bulk_writes_and_old_logs_share_a_group() {
     let mut queue = queue_of(100);
-    [98, 99].into_iter().for_each(|partition| _ = queue.add_bytes(log(partition), 4 * MIB));
+    [98, 99].into_iter().for_each(|partition| _ = queue.add_bytes(log(partition), 4 * MIB, u64::MAX));
     assert_eq!(next(&mut queue, 10, 0, Urgency::Low), Vec::from_iter([98].into_iter().chain(0..63)));
 }
 
@@ -65,10 +65,9 @@ fn log_that_has_rolled_is_due_at_once() {
 }
 
 #[test]
-fn every_log_is_due_and_urgent_before_writers_are_held_back() {
+fn every_log_is_due_before_writers_are_held_back() {
     let mut queue = queue_of(2);
-    [0, 1].into_iter().for_each(|partition| _ = queue.add_bytes(log(partition), MIB));
+    assert_eq!([0, 1].map(|partition| queue.add_bytes(log(partition), MIB, 4 * MIB)), [false, true]);
     assert!(queue.take_group(0, (0, Urgency::Low), 5 * MIB).is_none());
-    let group = queue.take_group(0, (0, Urgency::Low), 4 * MIB).unwrap_or_default();
-    assert_eq!((group.large.len(), group.is_urgent), (2, true));
+    assert_eq!(queue.take_group(0, (0, Urgency::Low), 4 * MIB).unwrap_or_default().large.len(), 2);
 }
