@@ -13,7 +13,7 @@ use crate::setup::Setup;
 use crate::topic::Topic;
 use crate::verdict::Alarms;
 
-const FULL: Alarms =
+pub(crate) const FULL: Alarms =
     Alarms { findings: &[], errors: &["log directory is full", "no disk space", "cannot append the records fetched"] };
 
 /// Brokers 2 to 4, which have no vote to lose with their disks.
@@ -91,7 +91,7 @@ fn one_disk_full() {
     run.finish_with(&FULL);
 }
 
-fn fill(path: &Path) {
+pub(crate) fn fill(path: &Path) {
     let mut file = File::options().create(true).append(true).open(path).unwrap();
     let error = std::iter::repeat_with(|| file.write_all(&[0; 4096])).find_map(Result::err).unwrap();
     assert_eq!(error.kind(), ErrorKind::StorageFull);
@@ -114,10 +114,10 @@ fn all_disks_full() {
 }
 
 /// Blocks all writes to a volume until it is dropped.
-struct Hang<'a>(&'a Volume);
+pub(crate) struct Hang<'a>(&'a Volume);
 
 impl<'a> Hang<'a> {
-    fn new(volume: &'a Volume) -> Self {
+    pub(crate) fn new(volume: &'a Volume) -> Self {
         assert!(Command::new("fsfreeze").arg("--freeze").arg(volume.path()).status().unwrap().success());
         Hang(volume)
     }

@@ -15,6 +15,7 @@ mod crashes;
 mod disks;
 mod healing;
 mod moves;
+mod rack_consumers;
 mod run;
 mod setup;
 mod starvation;

@@ -13,7 +13,7 @@ use crate::traffic::{Partition, Traffic};
 use crate::verdict::{self, Alarms};
 
 /// The longest time for which a partition may acknowledge no write.
-const MAX_OUTAGE: Duration = Duration::from_secs(10);
+pub(crate) const MAX_OUTAGE: Duration = Duration::from_secs(10);
 /// A measurement continues for this long after its event, because the cluster's reaction can cause an outage too.
 const REACTION: Duration = Duration::from_secs(2);
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(200);
