@@ -37,7 +37,7 @@ fn assert_charges(given: impl Fn() -> Vec<Record>, kinds: &[(&str, &dyn Fn(usize
     let mut wrong = Vec::new();
     for (kind, entry) in kinds {
         let mut node = Node::with(given().into_iter());
-        let add = |first| node.commit(&Vec::from_iter((first..first + 100).map(entry)));
+        let add = |first: usize| node.commit(&Vec::from_iter((first..first + 100).map(entry)));
         let used = retained(|| (0..ENTRIES).step_by(100).for_each(add)) / ENTRIES;
         let charge = charged(&node) / ENTRIES;
         println!("{kind}: {used} bytes, charged {charge}");

@@ -75,7 +75,7 @@ fn configs(name: &str, value: usize) -> Configs {
     Configs::from([(name.to_owned(), value.to_string())])
 }
 
-pub(crate) fn topic(n: usize) -> Record {
+fn topic(n: usize) -> Record {
     let (name, configs) = (format!("team.topic_{n}"), configs("max.message.bytes", n));
     Record::TopicCreated { name, id: id(n), assignments: vec![vec![1, 2, 3]; 2], configs }
 }

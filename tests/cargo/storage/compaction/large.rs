@@ -12,7 +12,7 @@ fn rounds(codec: Codec, value_bytes: usize) -> Vec<(Vec<Row>, i64, i64)> {
     let log = create(&dir, &config);
     let (mut builder, value) = (BatchBuilder::new(codec), vec![b'v'; value_bytes]);
     for (age, key, has_value) in [(9, "a", true), (2, "b", true), (7, "a", true), (5, "c", false), (1, "d", true)] {
-        builder.push(NOW - age, Some(key.as_bytes()), has_value.then_some(&value), &[("h", Some(b"x"))]);
+        builder.push(NOW - age, Some(key.as_bytes()), has_value.then_some(&value[..]), &[("h", Some(b"x"))]);
     }
     append(&log, &Batch::check(builder.build()).unwrap()).unwrap();
     put(&log, "d", "later");
