@@ -108,6 +108,7 @@ fn all_disks_full() {
         cluster.try_produce("large", 0, -1, &batch);
         (1..=3).all(|id| cluster.said(id).contains("log directory is full")).then_some(())
     });
+    run.expect_diagnosis(&[1, 2, 3]);
     run.measure_from_now();
     run.cluster.jackdaw(&["topic", "delete", "large", "--yes"]);
     run.finish_with(&FULL);

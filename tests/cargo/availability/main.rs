@@ -1,6 +1,7 @@
 //! The availability matrix: each test is an event that the fault model tolerates, on a cluster of its own under traffic.
 //!
-//! Every partition with enough running replicas must acknowledge writes within 10 s, without an operator. Then all nodes return:
+//! Every partition with enough running replicas must acknowledge writes within 10 s, without an operator. If another
+//! partition does not, `doctor` must name the cause (`diagnosis`). Then all nodes return:
 //! the cluster must be healthy, have every acknowledged record at its offset, and raise no alarm that the event does not justify.
 //!
 //! `setup` starts a cluster, `traffic` writes to each `topic`, `run` has the steps of events, and `verdict` the final checks. The other modules
@@ -12,6 +13,7 @@
 
 mod copies;
 mod crashes;
+mod diagnosis;
 mod disks;
 mod healing;
 mod moves;

@@ -1,6 +1,6 @@
 //! A cluster under traffic: the steps of events, and the measurement of their outages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -8,6 +8,7 @@ use jackdaw_test_support::Cluster;
 use jackdaw_test_support::messages::metadata_response::MetadataResponsePartition;
 use rustix::process::Signal;
 
+use crate::diagnosis;
 use crate::topic::{PARTITIONS, Topic};
 use crate::traffic::{Partition, Traffic};
 use crate::verdict::{self, Alarms};
@@ -77,6 +78,7 @@ impl Run {
     /// Checks the outages since the last measurement, in the partitions that have enough replicas without the `absent` nodes.
     #[track_caller]
     pub(crate) fn expect_writes_without(&mut self, absent: &[i32]) {
+        self.expect_diagnosis(absent);
         let (end, mut longest) = (Instant::now() + REACTION, BTreeMap::<String, Duration>::new());
         for (&(topic, index), replicas) in &self.replicas {
             if replicas.iter().filter(|id| !absent.contains(id)).count() >= topic.min_isr {
@@ -92,6 +94,33 @@ impl Run {
         assert!(!longest.is_empty(), "no partition can work without {absent:?}");
         println!("outages without {absent:?}: {longest:.1?}");
         self.measure_from_now();
+    }
+
+    /// Waits until each partition has acknowledged a new write, or none for too long. `doctor` must explain the latter.
+    #[track_caller]
+    pub(crate) fn expect_diagnosis(&self, faulty: &[i32]) {
+        if faulty.is_empty() {
+            return;
+        }
+        let (began, last_ack) = (Instant::now(), |it: &Partition| self.traffic.acks(*it).pop().unwrap());
+        let is_unavailable = |it: &Partition| last_ack(it).received.elapsed() > MAX_OUTAGE;
+        while !self.replicas.keys().all(|it| last_ack(it).sent > began || is_unavailable(it)) {
+            sleep(POLL_INTERVAL);
+        }
+        let mut unexplained = Vec::from_iter(self.replicas.keys().copied().filter(is_unavailable));
+        if unexplained.is_empty() {
+            return;
+        }
+        let findings = diagnosis::findings(&self.cluster);
+        let kinds = BTreeSet::from_iter(findings.iter().filter_map(|it| it["kind"].as_str()));
+        println!("{} partitions are unavailable without {faulty:?}, and doctor reports {kinds:?}", unexplained.len());
+        unexplained.retain(|(topic, _)| !diagnosis::names_cause(&findings, *topic, faulty));
+        if !unexplained.is_empty() {
+            // The outage may have ended just before the check.
+            sleep(REACTION);
+            unexplained.retain(is_unavailable);
+        }
+        assert!(unexplained.is_empty(), "doctor does not explain the outage of {unexplained:?}: {findings:#?}");
     }
 
     /// The longest time without an acknowledgement. Waits for that of a write after `end`, or until the outage is too long.

@@ -8,11 +8,8 @@ use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::{Cluster, DATA_LOSS, commands};
 use serde_json::Value;
 
+use crate::diagnosis;
 use crate::traffic::{Ack, Partition};
-
-/// These follow from the topics and the producers of the matrix, or end at the next periodic election of preferred leaders.
-const UNRELATED_FINDINGS: &[&str] =
-    &["single-replica", "min-isr-too-high", "leader-imbalance", "tiny-batches", "metadata-loop"];
 
 /// The alarms that an event justifies.
 #[derive(Default)]
@@ -44,9 +41,7 @@ pub(crate) fn check_alarms(cluster: &Cluster, output: &str, justified: &Alarms) 
         output.lines().filter(|line| line.contains(" ERROR ") && !justified.errors.iter().any(|it| line.contains(it)));
     let mut alarms: Vec<_> = warnings.chain(errors).map(str::to_owned).collect();
 
-    let report: Value = serde_json::from_str(&jackdaw(&["doctor", "--json"]).out).unwrap();
-    let is_false =
-        |finding: &&Value| UNRELATED_FINDINGS.iter().chain(justified.findings).all(|kind| finding["kind"] != *kind);
-    alarms.extend(report["findings"].as_array().unwrap().iter().filter(is_false).map(Value::to_string));
+    let findings = diagnosis::lasting_findings(cluster);
+    alarms.extend(findings.iter().filter(|it| !diagnosis::has_kind(it, justified.findings)).map(Value::to_string));
     assert!(alarms.is_empty(), "false alarms:\n{}", alarms.join("\n"));
 }

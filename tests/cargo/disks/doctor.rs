@@ -4,8 +4,8 @@ use std::io::{ErrorKind, Write};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use jackdaw_protocol::messages::ResponseError;
 use jackdaw_test_support::batch::{self, Batch};
-use jackdaw_test_support::messages::ResponseError;
 use jackdaw_test_support::volume::{FileSystem, Volume};
 use jackdaw_test_support::{Options, broker, commands, requests};
 use serde_json::Value;
