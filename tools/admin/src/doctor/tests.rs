@@ -485,7 +485,9 @@ fn a_check_without_its_facts_is_unknown() {
             "memory budgets",
             "stored schemas",
             "background tasks",
-            "slow disks and nodes"
+            "slow disks and nodes",
+            "advertised addresses",
+            "recurring errors"
         ]
     );
 }
@@ -507,7 +509,7 @@ fn a_group_with_a_long_id_and_many_topics_has_few_short_findings() {
 #[test]
 fn replicas_that_could_be_in_more_racks_and_misspelled_racks_are_found() {
     let mut facts = healthy();
-    facts.status.nodes.push(Node { id: 3, ..facts.status.nodes[0].clone() });
+    facts.status.nodes.push(Node { id: 3, address: None, ..facts.status.nodes[0].clone() });
     facts.status.nodes.iter_mut().zip(["a", "a", "b", "c"]).for_each(|(node, rack)| node.rack = Some(rack.to_owned()));
     assert_eq!(kinds(&facts), ["rack-violation"]);
     facts.status.nodes[3].rack = Some("b".to_owned());
