@@ -549,7 +549,7 @@ fn nothing_is_durable_whose_sync_has_failed_or_whose_file_somebody_has_removed()
             Some(name) => std::fs::remove_file(temp.path().join(name)).unwrap(),
             None => fails.store(true, Ordering::SeqCst),
         }
-        assert!(dir.journal(std::slice::from_ref(&log)).done.remove(0).1.is_err(), "{removed:?}");
+        assert!(dir.make_durable(std::slice::from_ref(&log)).remove(0).1.is_err(), "{removed:?}");
         assert_eq!((log.durable_offset(), dir.is_online()), (1, false));
     }
 }
