@@ -322,14 +322,14 @@ fn only_the_heavy_topic_is_held_back_until_it_is_flushed_or_deleted() {
     for release in releases {
         let temp = fast_temp();
         let (device, dir) = Device::open(temp.path(), &segments_of(MIB));
-        let logs = [("import", 0, BURST_BYTES - MIB), ("import", 1, 0), (TOPIC, 0, MIB / 2)]
+        let logs = [("import", 0, BURST_BYTES - MIB), ("import", 1, WINDOW), ("import", 2, 0), (TOPIC, 0, MIB / 2)]
             .map(|(topic, partition, bytes)| log_of(&dir, topic, partition, bytes));
         let held_back = || logs.each_ref().map(|log| log.is_held_back());
-        assert_eq!(held_back(), [false; 3], "a burst goes to memory");
+        assert_eq!(held_back(), [false; 4], "a burst goes to memory");
         fill(&logs[0], MIB);
-        assert_eq!((held_back(), device.pacer.0.lock().resumes), ([true, true, false], 0));
+        assert_eq!((held_back(), device.pacer.0.lock().resumes), ([true, true, false, false], 0));
         release(&dir, &logs[0]);
-        assert_eq!(held_back(), [false; 3]);
+        assert_eq!(held_back(), [false; 4]);
         assert!(device.pacer.0.lock().resumes > 0);
     }
 }
