@@ -55,7 +55,6 @@ impl Piece {
 
 struct Request<T> {
     bytes: u64,
-    work: Work,
     waiter: T,
 }
 
@@ -99,7 +98,7 @@ impl<T> Scheduler<T> {
     /// Queues a request. Call [`Scheduler::admit`] afterwards.
     pub fn request(&mut self, work: Work, topic: &str, bytes: u64, waiter: T) -> PieceId {
         self.requests += 1;
-        self.waiting.push(Class::of(work), topic, PieceId(self.requests), Request { bytes, work, waiter });
+        self.waiting.push(Class::of(work), topic, PieceId(self.requests), Request { bytes, waiter });
         PieceId(self.requests)
     }
 
