@@ -2,11 +2,12 @@
 //! a probe about once a second finds out whether there is room again.
 
 use std::io::{self, IoSlice};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
+use super::background::{Claim, FreeSpace};
 use super::{Disk, OpenMode, Operation};
 use crate::error::StorageError;
 
@@ -100,6 +101,85 @@ impl Disk {
         let zeros = vec![0; TRIAL_LEN];
         let written = self.system.write_at(&file, path, &[IoSlice::new(&zeros)], 0)?;
         if written < TRIAL_LEN { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+    }
+}
+
+/// The space of [background work](super::background).
+impl Disk {
+    pub(crate) fn free_space(&self) -> Result<FreeSpace, StorageError> {
+        let [preallocated, copied] = self.claimed();
+        Ok(FreeSpace { usable: self.total_and_usable()?.1, preallocated, copied })
+    }
+
+    fn claimed(&self) -> [u64; 2] {
+        [&self.claims.preallocated, &self.claims.copied].map(|total| total.load(Ordering::Relaxed))
+    }
+
+    /// [`Disk::bytes_and_inodes`], with the bytes of background work counted as free.
+    pub(crate) fn lasting_usage(&self) -> Result<[Usage; 2], StorageError> {
+        // Before the measurement, so that a copy which is removed meanwhile does not count as used.
+        let claimed: u64 = self.claimed().into_iter().sum();
+        let [bytes, inodes] = self.bytes_and_inodes()?;
+        Ok([Usage { usable: bytes.usable.saturating_add(claimed).min(bytes.total), ..bytes }, inodes])
+    }
+
+    pub(crate) fn claim_preallocated(&self, bytes: u64) -> Claim {
+        Claim::new(&self.claims.preallocated, bytes)
+    }
+
+    /// Raises the claim of the copy at `path` by `bytes`, before they are written.
+    ///
+    /// # Errors
+    /// That much is not spare. The error is that of a full disk, but the directory continues to accept appends.
+    pub(crate) fn claim_for_copy(&self, claim: &mut Claim, bytes: u64, path: &Path) -> Result<(), StorageError> {
+        let mut free = self.free_space()?;
+        if free.spare() < bytes && self.remove_replaced_files() {
+            free = self.free_space()?;
+        }
+        if free.spare() < bytes {
+            let cause = format!(
+                "compaction needs over {} bytes for this copy, but must leave a quarter of the {} free bytes to producers; \
+                 free some disk space, or enlarge the disk",
+                claim.bytes + free.spare(),
+                free.without_claims()
+            );
+            return Err(StorageError::io("write", path, io::Error::new(io::ErrorKind::StorageFull, cause)));
+        }
+        *claim = Claim::new(&self.claims.copied, claim.bytes + bytes);
+        Ok(())
+    }
+
+    /// Keeps the claim of a finished copy while the deleted file that it has replaced waits for `file.delete.delay.ms`.
+    pub(crate) fn hold_until_removed(&self, claim: Claim, replaced: PathBuf) {
+        self.claims.replacing.lock().push_back((replaced, claim));
+    }
+
+    /// Ends the claims of the copies whose replaced files were removed.
+    pub(crate) fn release_finished_claims(&self) {
+        loop {
+            let Some(oldest) = self.claims.replacing.lock().front().map(|(path, _)| path.clone()) else { return };
+            if self.exists(&oldest).unwrap_or(false) {
+                return;
+            }
+            let mut replacing = self.claims.replacing.lock();
+            if replacing.front().is_some_and(|(path, _)| *path == oldest) {
+                replacing.pop_front();
+            }
+        }
+    }
+
+    /// If replaced files wait for their removal, removes all deleted files at once. Returns whether it did.
+    pub(crate) fn remove_replaced_files(&self) -> bool {
+        let claims = std::mem::take(&mut *self.claims.replacing.lock());
+        if !claims.is_empty() {
+            self.empty_trash(None, true);
+        }
+        !claims.is_empty()
+    }
+
+    /// Whether background work holds space that appends need.
+    pub(crate) fn is_overclaimed(&self) -> bool {
+        self.claimed() != [0, 0] && self.free_space().is_ok_and(|free| free.spare() == 0)
     }
 }
 
