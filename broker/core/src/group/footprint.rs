@@ -24,7 +24,7 @@ const PROTOCOL: usize = 160;
 const SUBSCRIBED_TOPIC: usize = 64;
 const PENDING_OFFSET: usize = 320;
 /// The first nodes of a modern group's maps, and the records of its two epochs.
-const MODERN_GROUP: usize = 5120;
+const MODERN_GROUP: usize = 9216;
 /// A record of a modern group: its entries in the maps, and a timer. A member has three.
 const MODERN_RECORD: usize = 448;
 /// The bytes in memory for each byte of a modern group's value.
@@ -42,6 +42,8 @@ const ASSIGNED_MEMBER: usize = 40;
 const ASSIGNED_TOPIC: usize = 24;
 const ASSIGNED_PARTITION: usize = 4;
 
+/// The first nodes of the maps of a classic group that has members.
+pub(super) const MEMBER_MAPS: usize = 1536;
 /// A member that has an id and has not joined with it yet.
 pub(super) const PENDING_MEMBER: usize = 768;
 /// A transaction that holds offsets, with the first nodes of its maps.

@@ -15,7 +15,8 @@ impl ClassicGroup {
     pub(in crate::group) fn usage(&self) -> Usage {
         let stored = footprint::group(&self.id) + self.protocol_type.as_deref().map_or(0, footprint::text);
         // The estimate of each member covers its subscription, but the parsed topics outlive a member that leaves.
-        let members = self.member_bytes.max(self.subscribed_bytes) + self.reserved_bytes;
+        let maps = if self.members.is_empty() { 0 } else { footprint::MEMBER_MAPS };
+        let members = maps + self.member_bytes.max(self.subscribed_bytes) + self.reserved_bytes;
         let pending = self.pending_joins.len() * footprint::PENDING_MEMBER;
         Usage { stored, active: members + pending + self.protocol.as_deref().map_or(0, footprint::text) }
     }
@@ -29,6 +30,7 @@ impl ClassicGroup {
                 .saturating_sub(old.footprint()),
             None => footprint::member(join.instance_id.as_deref(), &join.client_id, &join.protocols),
         };
+        let active = active + if self.members.is_empty() { footprint::MEMBER_MAPS } else { 0 };
         let old_type = self.protocol_type.as_deref().map_or(0, footprint::text);
         let stored = footprint::text(&join.protocol_type).saturating_sub(old_type);
         (Usage { stored, active }, if known.is_some() { Admission::Admitted } else { Admission::New })
