@@ -65,7 +65,7 @@ fn each_partition_and_group_is_reported_once_and_unknown_lag_is_absent() {
     wait_values(&cluster, &all, &format!("{CONTROLLER}_activecontrollercount "), &[0, 0, 1]);
     wait_values(&cluster, &all, "kafka_consumergroup_lag_sum{", &[12]);
     wait_values(&cluster, &all, "jackdaw_sharegroup_lag{", &[4, 4, 4]);
-    wait_values(&cluster, &all, "jackdaw_sharegroup_lag_sum{", &[12]);
+    wait_values(&cluster, &all, "jackdaw_sharegroup_topic_lag{", &[12]);
     for metric in ["jackdaw_consumergroup_lag_seconds{", "jackdaw_sharegroup_lag_seconds{"] {
         cluster.wait_for(metric, |cluster| {
             let hours = scrape_all(cluster, &all).all(metric).into_iter().map(|seconds| (seconds / 3600.0) as i32);

@@ -36,7 +36,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, image: &Image, lag: 
     by_partition(scrape, "jackdaw_sharegroup_lag", "Records that the group has not finished", &share, |it| it.records);
     let help = "Age of the oldest unfinished record";
     by_partition(scrape, "jackdaw_sharegroup_lag_seconds", help, &share, |it| it.seconds);
-    by_topic(scrape, "jackdaw_sharegroup_lag_sum", "Sum of the lag in the topic", &share, |it| it.sums.records);
+    by_topic(scrape, "jackdaw_sharegroup_topic_lag", "Sum of the lag in the topic", &share, |it| it.sums.records);
 
     if let Some(lag) = lag {
         scrape.omit(MEMBERS, lag.omitted_groups);
