@@ -24,6 +24,10 @@ pub(crate) trait Overlay: Send + Sync {
 /// Writes up to this size are never divided.
 const UNDIVIDED_WRITE: usize = 128 << 10;
 
+/// A paced file is loaded this far ahead of its reads. Another descriptor may have begun a readahead, which the kernel continues for
+/// any reader until it finds the next pages cached.
+const LOADED_AHEAD: u64 = 4 << 20;
+
 /// How a file that is read from front to back loads its pages.
 struct PacedReads {
     pacer: Arc<dyn Pacer>,
@@ -190,10 +194,11 @@ impl DataFile {
         Ok(filled)
     }
 
-    /// Loads whole pieces until the page cache has `range`, unless it has the start already. The read reports any error.
+    /// Loads whole pieces until the page cache has `range` and what follows it. The read reports any error.
     fn load(&self, paced: &PacedReads, range: Range<u64>) {
-        let (mut from, until) = (range.start.max(paced.loaded.load(Ordering::Relaxed)), range.end.min(paced.end));
-        if from >= until || self.is_cached(from) {
+        let mut from = range.start.max(paced.loaded.load(Ordering::Relaxed));
+        let until = (range.end + LOADED_AHEAD).min(paced.end);
+        if from >= range.end.min(until) || (self.is_cached(until - 1) && self.is_cached(from)) {
             return;
         }
         while from < until {
