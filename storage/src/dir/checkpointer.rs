@@ -88,6 +88,14 @@ impl LogDir {
         }
         let mut flushed = Ok(());
         for (at, result) in flush_group(&shared.disk, &logs, work) {
+            let result = result.or_else(|error| {
+                // One log needs far fewer descriptors than a group.
+                if !error.is_want_of_descriptors() {
+                    return Err(error);
+                }
+                shared.disk.files.evict_where(|_| true);
+                logs[at].flush()
+            });
             if let Err(error) = unless_gone(result)
                 && logs[at].quarantine().is_none()
             {
