@@ -85,7 +85,7 @@ impl Checkpointer {
     }
 
     pub(crate) fn remove_backlog(&self, disk: &Disk, topic: &str, bytes: u64) {
-        if let (true, _) = self.change_backlog(disk, |backlog| backlog.remove(topic, bytes)) {
+        if let (true, _) = self.change_backlog(disk, |backlog| backlog.subtract(topic, bytes)) {
             disk.pacer.get().inspect(|pacer| pacer.resume_writers());
         }
     }

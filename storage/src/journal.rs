@@ -439,7 +439,7 @@ impl Journal {
             len
         };
         if new_len < old_len {
-            file.set_len(disk, new_len)?;
+            file.shorten(disk, new_len)?;
         }
         if len == 0 || must_erase {
             file.sync(disk, file.write_zeros(disk, BLOCK as u64..new_len)?)?;

@@ -31,12 +31,12 @@ impl Backlog {
         self.total += bytes;
     }
 
-    pub(crate) fn remove(&mut self, topic: &str, bytes: u64) {
+    pub(crate) fn subtract(&mut self, topic: &str, bytes: u64) {
         let Some(own) = self.topics.get_mut(topic) else { return };
         let bytes = bytes.min(*own);
         (*own, self.total) = (*own - bytes, self.total - bytes);
         if *own == 0 {
-            self.topics.remove(topic);
+            self.topics.remove_entry(topic);
         }
     }
 

@@ -311,6 +311,11 @@ impl DataFile {
         self.set_len(disk, metadata.len())
     }
 
+    /// Truncates a journal file that has no valid frame. It is never mapped, and belongs to no log.
+    pub(crate) fn shorten_empty_journal(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {
+        self.set_len(disk, len)
+    }
+
     /// Truncates the file; with its own length, frees the blocks beyond it. Must not truncate bytes that a reader of a map may
     /// hold: reading them raises SIGBUS.
     pub(crate) fn set_len(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {

@@ -55,8 +55,8 @@ impl JournalFile {
     }
 
     /// Shortens the file, which must have no frames of its current salt.
-    pub(super) fn set_len(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {
-        self.file.set_len(disk, len)
+    pub(super) fn shorten(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {
+        self.file.shorten_empty_journal(disk, len)
     }
 
     /// Fills `range` with zeros, which allocates its blocks. Once they are synced, syncing a frame that overwrites them takes

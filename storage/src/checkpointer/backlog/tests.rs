@@ -24,9 +24,9 @@ fn sustained_writer_gets_a_small_backlog_and_the_next_burst_a_large_one() {
     let mut backlog = Backlog::default();
     backlog.add(&"import".into(), 801 * MIB);
     assert_eq!(held(&mut backlog, 0), ["import"]);
-    backlog.remove("import", 700 * MIB);
+    backlog.subtract("import", 700 * MIB);
     assert_eq!(held(&mut backlog, 3), ["import"]);
-    backlog.remove("import", MIB);
+    backlog.subtract("import", MIB);
     assert!(held(&mut backlog, 3).is_empty());
     backlog.add(&"import".into(), 700 * MIB);
     assert!(held(&mut backlog, 9).is_empty());
