@@ -11,6 +11,7 @@
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
 //! - `blocking`, `disk_queue`, `workers`, `stall`: keep waits for the disk off the request workers.
 //! - `fetcher_link`: on a follower, notices for the fetcher and its wait for syncs.
+//! - `isr_membership`: which replicas have left the ISR, and when.
 //! - `lag_watch`: on a leader, the periodic check for lagging followers.
 //! - `removal`: when compaction may remove tombstones and markers, and which followers have missed some.
 //! - `new_producers`: the broker's state for producers that their log does not know.

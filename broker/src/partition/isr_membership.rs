@@ -6,8 +6,6 @@ use std::time::Duration;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use parking_lot::Mutex;
 
-use super::{Partition, View};
-
 #[derive(Default)]
 pub(super) struct IsrMembership {
     /// This broker's replica is outside the ISR.
@@ -16,32 +14,25 @@ pub(super) struct IsrMembership {
     removed: Mutex<Box<[(i32, Duration)]>>,
 }
 
-impl Partition {
-    /// Records whether the ISR in `image` has this broker.
-    pub(super) fn update_isr_membership(&self, view: &View, image: &PartitionImage) {
-        let is_outside = !image.isr.contains(&view.node());
-        if self.isr_membership.is_outside.swap(is_outside, Ordering::AcqRel) != is_outside {
-            self.fetchers.wake_all();
-        }
+impl IsrMembership {
+    /// Records whether this broker is outside the ISR, and returns whether that has changed.
+    pub(super) fn set_outside(&self, is_outside: bool) -> bool {
+        self.is_outside.swap(is_outside, Ordering::AcqRel) != is_outside
     }
 
-    /// Whether this replica is a follower outside the ISR, which may get no further record.
-    pub(super) fn is_follower_outside_isr(&self) -> bool {
-        self.isr_membership.is_outside.load(Ordering::Acquire) && !self.is_leader()
+    pub(super) fn is_outside(&self) -> bool {
+        self.is_outside.load(Ordering::Acquire)
     }
 
-    /// Records which replicas a change of the metadata removes from the ISR.
-    pub(crate) fn note_isr_removals(&self, view: &View, before: &PartitionImage, after: &PartitionImage) {
-        let mut removed = self.isr_membership.removed.lock();
-        let in_isr_at = before.isr.iter().map(|id| (*id, view.now()));
+    pub(super) fn note_removals(&self, now: Duration, before: &PartitionImage, after: &PartitionImage) {
+        let mut removed = self.removed.lock();
+        let in_isr_at = before.isr.iter().map(|id| (*id, now));
         let is_outside = |(id, _): &(i32, Duration)| after.replicas.contains(id) && !after.isr.contains(id);
         *removed = removed.iter().copied().chain(in_isr_at).filter(is_outside).collect();
     }
 
-    /// Whether `replica` has left the ISR within `replica.lag.time.max.ms`. Kafka would still have a stalled follower in the ISR,
-    /// so its throttles would not apply yet.
-    pub(crate) fn has_just_left_isr(&self, view: &View, replica: i32) -> bool {
-        let removed = self.isr_membership.removed.lock();
-        removed.iter().any(|(id, at)| *id == replica && view.now().saturating_sub(*at) < view.lag_max())
+    /// When `replica` has left the ISR, unless it has returned.
+    pub(super) fn removed_at(&self, replica: i32) -> Option<Duration> {
+        self.removed.lock().iter().find(|(id, _)| *id == replica).map(|(_, at)| *at)
     }
 }

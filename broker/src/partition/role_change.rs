@@ -20,6 +20,22 @@ use super::{NotDurable, Partition, RoleTask, View};
 const SLOW_DIRECTORY_PATIENCE: Duration = Duration::from_millis(1);
 
 impl Partition {
+    /// Whether this replica is a follower outside the ISR, which may get no further record.
+    pub(super) fn is_follower_outside_isr(&self) -> bool {
+        self.isr_membership.is_outside() && !self.is_leader()
+    }
+
+    /// Records which replicas a change of the metadata removes from the ISR.
+    pub(crate) fn note_isr_removals(&self, view: &View, before: &PartitionImage, after: &PartitionImage) {
+        self.isr_membership.note_removals(view.now(), before, after);
+    }
+
+    /// Whether `replica` has left the ISR within `replica.lag.time.max.ms`. Kafka would still have a stalled follower in the ISR,
+    /// so its throttles would not apply yet.
+    pub(crate) fn has_just_left_isr(&self, view: &View, replica: i32) -> bool {
+        self.isr_membership.removed_at(replica).is_some_and(|at| view.now().saturating_sub(at) < view.lag_max())
+    }
+
     /// Takes the role that the metadata assigns to this broker, and the mirror mode of the topic's settings. Must be called after
     /// each change of the partition, in order; an image with an older leader epoch is ignored.
     ///
@@ -42,7 +58,9 @@ impl Partition {
     }
 
     fn update_role_within(self: &Arc<Self>, view: &Arc<View>, image: &PartitionImage, patience: Duration) -> bool {
-        self.update_isr_membership(view, image);
+        if self.isr_membership.set_outside(!image.isr.contains(&view.node())) {
+            self.fetchers.wake_all();
+        }
         let leader = view.leader_of(image);
         if self.mirror.try_set(self.with_config(|config| config.mirror), patience) {
             if self.role.load().follows(leader, image.leader_epoch) {
