@@ -15,10 +15,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 
 use clap::{Args, FromArgMatches};
-use jackdaw_broker::Broker;
 use jackdaw_broker::start::Running;
 use jackdaw_broker::start::StartError;
 use jackdaw_broker::start::StartOptions;
+use jackdaw_broker::{Broker, count_logged_error};
 use jackdaw_broker_core::config::{
     Config, ConfigSources, Listener, Loaded, MIN_NODE_MEMORY, is_in_image, schemas, unused_volumes,
 };

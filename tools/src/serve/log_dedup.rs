@@ -76,7 +76,7 @@ impl Write for Line {
         if self.is_error {
             // The time and the level come first.
             let text = String::from_utf8_lossy(line);
-            jackdaw_broker::count_logged_error(text.trim_end().splitn(3, ' ').last().unwrap_or_default());
+            super::count_logged_error(text.trim_end().splitn(3, ' ').last().unwrap_or_default());
         }
         let admitted = match &self.repeats {
             Some(repeats) => repeats.lock().unwrap_or_else(PoisonError::into_inner).admit(line, Instant::now()),
