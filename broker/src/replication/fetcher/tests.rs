@@ -341,7 +341,7 @@ async fn a_fetch_offset_is_sent_only_after_the_records_below_it_are_synced() {
 async fn replica_below_the_high_watermark_fetches_during_its_sync_within_a_limit() {
     let cases = [(2, 0, false, true), (1, 0, false, false), (2, OVERLAP_BYTES, false, false), (2, 0, true, false)];
     for (high_watermark, overlapped_bytes, is_mirror, is_requested) in cases {
-        let (broker, hang) = TestBroker::with_two_dirs(&[]).await;
+        let (broker, hang) = TestBroker::with_two_dirs(&[("log.journal.max.bytes", "0")]).await;
         broker.create("t", 1, &[]);
         if is_mirror {
             let (id, topic) = (partition_of(&broker, 0).0.0, Some(MirrorTopic::default()));
