@@ -13,6 +13,7 @@ use jackdaw_broker_core::metadata::write_times::DirTimes;
 use jackdaw_protocol::PartitionId;
 use jackdaw_protocol::budget_report::BudgetReport;
 use jackdaw_protocol::delay_report::{DegradedDirectory, DelayReport};
+use jackdaw_protocol::disk_wait_report::DiskWaitReport;
 use jackdaw_protocol::extensions::fields::{self, Declaration, Extended, Field, Json, Packed, StructurePath};
 use jackdaw_protocol::extensions::values::*;
 use jackdaw_protocol::guard::shape::{self, Holds};
@@ -120,6 +121,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         SYMPTOMS => reencoded::<Vec<SymptomReport>, _>("SYMPTOMS");
         FULL_BUDGETS => reencoded::<Vec<BudgetReport>, _>("FULL_BUDGETS");
         PROBLEMS => reencoded::<ProblemReport, _>("PROBLEMS");
+        DISK_WAITS => reencoded::<DiskWaitReport, _>("DISK_WAITS");
         DELAYS => reencoded::<DelayReport, _>("DELAYS");
         CLUSTER_DELAYS => reencoded::<DelayReport, _>("CLUSTER_DELAYS");
         DEGRADED_DIRS => reencoded::<Vec<DegradedDirectory>, _>("DEGRADED_DIRS");
