@@ -231,8 +231,9 @@ impl Tail<'_> {
             let (segment, disk) = (&self.active.segment, &self.log.disk);
             // Retention and DeleteRecords do not wait for the journal: they may have removed the segment meanwhile.
             segment.borrow_file()?.check_place_unless(disk, || segment.is_gone())?;
-            let period = disk.period.load(Ordering::Relaxed);
-            self.log.journal.cursor.lock().iter_mut().for_each(|cursor| cursor.checked_period = Some(period));
+            // A creation's check replaces that of a flush, after which the first frame would check too.
+            let period = self.creation.is_none().then(|| disk.period.load(Ordering::Relaxed));
+            self.log.journal.cursor.lock().iter_mut().for_each(|cursor| cursor.checked_period = period);
         }
         Ok(())
     }
