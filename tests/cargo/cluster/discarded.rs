@@ -355,7 +355,8 @@ fn an_eligible_replica_outside_the_isr_replaces_a_leader_with_a_corrupt_uncommit
 
 #[test]
 fn a_new_replica_gets_a_committed_batch_that_is_corrupt_on_the_leader_from_its_successor() {
-    let cluster = start(|options| options, &[("min.insync.replicas", "1")]);
+    // Without a buffer, the batch is in the segment's file.
+    let cluster = start(|options| options.set("log.journal.buffer.bytes", 0), &[("min.insync.replicas", "1")]);
     corrupt_last_record(&cluster);
     let partition = ReassignablePartition::default().with_replicas(Some(vec![2.into(), 3.into(), 1.into()]));
     let topic = ReassignableTopic::default().with_name(requests::topic(TOPIC)).with_partitions(vec![partition]);

@@ -71,8 +71,10 @@ fn leader(cluster: &Cluster) -> Option<i32> {
     Some(cluster.metadata_of(1, Some("orders"))?.topics.first()?.partitions.first()?.leader_id.0)
 }
 
+/// Deletes a log as if it had been flushed, so that the journal cannot recreate it.
 fn delete_partition(root: &Path) {
     fs::remove_dir_all(root.join("orders-0")).unwrap();
+    fs::write(root.join("synced-logs"), "0\n\norders-0").unwrap();
     for checkpoint in ["recovery-point-offset-checkpoint", "replication-offset-checkpoint"] {
         fs::write(root.join(checkpoint), "0\n0\n").unwrap();
     }
@@ -104,6 +106,15 @@ fn replica_without_its_directory_waits_for_the_intact_one() {
     let cluster = cluster_after_a_crash();
     delete_partition(cluster.data_dir(3));
     assert_nothing_is_lost(cluster);
+}
+
+#[test]
+fn replica_that_was_never_flushed_is_recreated_whole_from_the_journal() {
+    let mut cluster = cluster_after_a_crash();
+    fs::remove_dir_all(cluster.data_dir(3).join("orders-0")).unwrap();
+    [3, 2].into_iter().for_each(|id| cluster.start_node(id));
+    cluster.wait_isr("orders", 0, &[2, 3]);
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");
 }
 
 #[test]

@@ -313,7 +313,8 @@ fn tiering_can_be_disabled_once_the_skipped_records_are_past_the_local_limits_or
 #[test]
 fn a_leader_with_a_corrupt_batch_steps_down_and_an_intact_replica_uploads_it() {
     let bucket = Bucket::new();
-    let cluster = two_replicas(&bucket, &[]);
+    // Such a topic has no buffer, so its batches are in the segment's file.
+    let cluster = two_replicas(&bucket, &[("write.caching", "true")]);
     let mut client = cluster.client(LEADER);
     fill(&mut client, TOPIC, 0, 0..5);
     let segment = cluster.data_dir(LEADER).join(format!("{TOPIC}-0/{:020}.log", 0));
