@@ -58,7 +58,8 @@ impl Restored {
         if disk.read_file(&path)?.is_none_or(|stored| stored != metadata) {
             disk.write_file(&path, &metadata)?;
         }
-        if ids.copy_id > 0 && read_copy_id(disk, &partition)?.0 == 0 {
+        // The first digits of the id, which a power failure can leave, are a lower id. A later id is a higher one.
+        if ids.copy_id > 0 && read_copy_id(disk, &partition)?.0 < ids.copy_id {
             disk.write_file(&partition.join(COPY_ID), &encode_copy_id(disk, ids.copy_id))?;
         }
         // The log was never flushed, so retention cannot have deleted its first segment: if that is missing, recreate it.

@@ -125,3 +125,18 @@ fn copy_id_of_a_new_log_survives_a_power_failure_without_a_flush() {
         assert_eq!((values(&found), found.read_copy_id().unwrap()), (vec!["first".to_owned()], 5));
     });
 }
+
+#[test]
+fn replay_repairs_a_copy_id_that_has_lost_its_last_digits() {
+    let machine = Machine::new(LogConfig::default());
+    machine.dir.clear_suspects().unwrap();
+    let log = create(&machine.dir, &machine.config);
+    log.write_copy_id(1234).unwrap();
+    assert!(journal(&machine.dir, &log, "first"));
+    machine.after_cuts(|left| {
+        let partition = left.join(log.path().file_name().unwrap());
+        std::fs::create_dir_all(&partition).unwrap();
+        std::fs::write(partition.join("copy-id"), "12").unwrap();
+        assert_eq!(only_log(&open(left, &machine.config)).read_copy_id().unwrap(), 1234);
+    });
+}
