@@ -49,11 +49,14 @@ fn start(permits: Option<Acquired>, work: impl FnOnce() + Send + 'static) -> Joi
     })
 }
 
+/// A topic, and whether followers read it.
+type ReaderKey = (Arc<str>, bool);
+
 /// The read threads of one log directory.
 struct Readers {
     all: Arc<Semaphore>,
-    /// By topic, and whether followers read it. An entry lives as long as its loads.
-    by_topic: Mutex<HashMap<(Arc<str>, bool), Weak<Semaphore>>>,
+    /// An entry lives as long as its loads.
+    by_topic: Mutex<HashMap<ReaderKey, Weak<Semaphore>>>,
 }
 
 impl Readers {
