@@ -239,8 +239,10 @@ impl Segment {
         self.file.get().into_iter().for_each(|slot| slot.pin(false));
     }
 
+    /// Closes the data file. If it is opened again, it can be evicted.
     pub(crate) fn close_file(&self) {
         clear(&self.file);
+        self.unpin_file();
     }
 
     /// Opens a separate descriptor of the data file for `pread`. Its reads include the batches in the tail buffer.

@@ -85,7 +85,7 @@ impl SealedFiles {
             disk.write_file(&self.snapshot, &self.snapshot_bytes)?;
         }
         self.segment.write_index_files()?;
-        let file = self.file().map_or_else(|| self.segment.data_file(), Ok)?;
+        let file = self.file().map_or_else(|| disk.open_data(&self.segment.path("log"), false).map(Arc::new), Ok)?;
         file.set_len(disk, u64::from(self.segment.end().size))?;
         self.segment.mark_sealed(); // from here on, compaction may replace the segment
         Ok(())

@@ -185,7 +185,7 @@ fn rolled_segments_stay_within_the_descriptor_budget() {
     assert!(logs.iter().all(|log| log.segment_count() == 6));
     dir.run_checkpointer().unwrap();
     assert!(logs.iter().all(|log| log.flushed_offset() == 6));
-    assert!(held_of(temp.path()).1 <= 60, "{} files", held_of(temp.path()).1);
+    assert!(held_of(temp.path()).1 <= 30, "only the active segments stay open");
 }
 
 /// A process that has no descriptor left once this many segments below the directory are open.

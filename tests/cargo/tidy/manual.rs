@@ -12,7 +12,19 @@ const BUDGETS: &[(usize, &[&str])] = &[
     (1000, &["console", "group-protocols", "kafka", "kubernetes", "schemas", "settings", "share-groups"]),
     (800, &["README", "balancer", "commands", "disaster-recovery", "diskless", "images", "kerberos", "topics"]),
     (600, &["backup", "chaos", "client-monitoring", "consumer-groups", "load-testing", "old-clients", "transactions"]),
-    (500, &["compaction", "isolation", "kafka-tools", "secure-a-broker", "testing", "top", "topic-backups", "zookeeper-bridge"]),
+    (
+        500,
+        &[
+            "compaction",
+            "isolation",
+            "kafka-tools",
+            "secure-a-broker",
+            "testing",
+            "top",
+            "topic-backups",
+            "zookeeper-bridge",
+        ],
+    ),
     (400, &["profiles"]),
 ];
 
