@@ -240,7 +240,9 @@ fn an_application_retries_if_other_groups_of_its_principal_took_its_memory_durin
         for member in 1..members - 1 {
             send(&mut world, "g", join(&member.to_string(), "t")).unwrap();
         }
-        assert_exceeds(&fill(|group| send(&mut world, &group.to_string(), join("a", "t"))).1, "principal");
+        // With a short member id, the groups would fill the stored part first.
+        let id = "a".repeat(250);
+        assert_exceeds(&fill(|group| send(&mut world, &group.to_string(), join(&id, "t"))).1, "principal");
         let (_, error) = fill(|member| send(&mut world, "g", join(&format!("n{member}"), "t")));
         assert!(matches!(error, GroupError::OverBudget(_)) && !error.is_over_share(), "{error}");
     }
