@@ -111,7 +111,7 @@ pub(crate) fn load(mut request: LoadRequest<'_>) -> Result<Loaded, OpenError> {
     if request.detects_restore && !listing.was_quarantined {
         restored::set_aside_below_start(&request, &listing)?;
     }
-    if listing.logs.is_empty() && may_have_been_synced(&request) {
+    if listing.logs.is_empty() && !listing.was_being_emptied && may_have_been_synced(&request) {
         disk.remove_file(&request.path.join(LOG_START_FILE))?; // the log may begin again at a lower offset
         request.suspects.add(disk, &request.topic, request.partition, "its directory has no segment")?;
     }

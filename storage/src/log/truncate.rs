@@ -303,7 +303,8 @@ impl Log {
             .inspect_err(|_| self.offsets.set_starts(start, local_start))
     }
 
-    /// Creates the file of a segment that begins at `offset`, under a name that startup does not load.
+    /// Creates the file of a segment that begins at `offset`, under a name that startup does not load. By this file, startup
+    /// distinguishes a log that was being emptied from one that has lost its segments.
     fn prepare_empty(&self, offset: i64) -> Result<PathBuf, StorageError> {
         let aside = self.empty_segment(offset).path("log.cleaned");
         self.disk.remove_file(&aside)?;

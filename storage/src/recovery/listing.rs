@@ -38,6 +38,8 @@ pub(super) struct Listing {
     pub(super) log_start: Option<i64>,
     /// The time indexes of the segments from this base offset on lack no batch.
     pub(super) complete_times_from: Option<i64>,
+    /// A truncation has removed all segments, and was interrupted before it installed the empty one that it had prepared.
+    pub(super) was_being_emptied: bool,
     /// The last start found it damaged.
     pub(super) was_quarantined: bool,
     pub(super) has_local_start: bool,
@@ -66,6 +68,8 @@ pub(super) fn list(disk: &Disk, path: &Path) -> Result<Listing, OpenError> {
     if entries.iter().any(|e| e.name.ends_with(SWAP)) {
         disk.remove_file(&path.join(SEGMENT_LIST))?; // the swap replaces segments
     }
+    listing.was_being_emptied = entries.iter().any(|e| e.len == 0 && base_of(&e.name, "log.cleaned").is_some())
+        && entries.iter().all(|e| base_of(&e.name, "log").is_none());
     if entries.iter().any(|e| e.name.ends_with(SWAP) || e.name.ends_with(CLEANED)) {
         settle(disk, path)?;
         entries = disk.list(path)?;

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use jackdaw_storage::{LogDir, LogDirOptions};
+use jackdaw_storage::{Log, LogDir, LogDirOptions, StorageError};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use uuid::Uuid;
@@ -77,6 +77,43 @@ fn crash_or_clean_shutdown_alone_makes_no_log_suspect() {
         }
     }
     assert!(!temp.path().join("suspect-logs").exists());
+}
+
+#[test]
+fn power_failure_during_a_truncation_makes_no_log_suspect() {
+    type Truncation = fn(&Log) -> Result<(), StorageError>;
+    let truncations: [(&str, Truncation); 5] = [
+        ("to the start", |log| log.truncate(0)),
+        ("to the middle", |log| log.truncate(3)),
+        ("restart in the middle", |log| log.restart(3, 3)),
+        ("restart beyond the end", |log| log.restart(500, 500)),
+        ("restart within a batch", |log| log.restart(500, 502)),
+    ];
+    for ((name, truncate), records) in truncations.into_iter().flat_map(|it| [(it, 4), (it, 40)]) {
+        for operations in 0.. {
+            let temp = fast_temp();
+            let disk = Arc::new(Faulty::new(temp.path()));
+            let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(disk.clone()));
+            dir.clear_suspects().unwrap();
+            let log = create(&dir, &tiny());
+            append_all(&log, &vec![batch(&["diverged"]); records], 0, NOW);
+            log.flush().unwrap();
+            dir.checkpoint().unwrap();
+            disk.cut_power_after(operations);
+            drop(truncate(&log));
+            for seed in 0..6 {
+                let left = fast_temp();
+                disk.materialize(left.path(), &mut StdRng::seed_from_u64(operations * 6 + seed));
+                for startup in 0..2 {
+                    let found = suspects(&open(left.path(), &tiny()));
+                    assert!(found.is_empty(), "{name}, {records} records, {operations} operations, startup {startup}");
+                }
+            }
+            if !disk.is_off() {
+                break;
+            }
+        }
+    }
 }
 
 #[test]
