@@ -84,6 +84,8 @@ impl Drop for Shared {
 enum Request {
     Get,
     Put,
+    /// The upload of a small object on the condition that its key is unused.
+    Create,
     /// A large upload, or a step of a multipart upload that may be slow.
     BulkPut,
     List,
@@ -180,7 +182,9 @@ impl Store {
 
     async fn put_with(&self, key: &str, bytes: Bytes, mode: PutMode) -> Result<()> {
         let (path, len) = (self.path(key)?, bytes.len());
-        let (request, client) = if len > BULK_BYTES {
+        let (request, client) = if mode == PutMode::Create {
+            (Request::Create, self.shared.client.clone())
+        } else if len > BULK_BYTES {
             (Request::BulkPut, self.shared.bulk_client.clone())
         } else {
             (Request::Put, self.shared.client.clone())
@@ -322,7 +326,7 @@ impl Store {
         let mut stats = self.shared.recorder.stats.lock();
         match request {
             Request::Get => stats.gets += 1,
-            Request::Put | Request::BulkPut => stats.puts += 1,
+            Request::Put | Request::Create | Request::BulkPut => stats.puts += 1,
             Request::List => stats.lists += 1,
             Request::Delete => stats.deletes += 1,
         }
@@ -357,12 +361,12 @@ impl Store {
     ) -> Result<T> {
         let Shared { timeout, recorder, handle, url, .. } = &*self.shared;
         let timeout = timeout.saturating_mul(if request == Request::BulkPut { BULK_TIMEOUTS } else { 1 });
-        let (is_get, is_put) = (request == Request::Get, matches!(request, Request::Put | Request::BulkPut));
+        let is_get = request == Request::Get;
         let result = match tokio::time::timeout(timeout, send).await {
             Ok(Ok(value)) => Ok(value),
             Ok(Err(error)) if is_get && is_missing_object(&error) => Err(Error::NotFound { key: key.to_owned() }),
-            // The client maps every status 409 to this error, and Azure also responds so for an archived object.
-            Ok(Err(object_store::Error::AlreadyExists { .. })) if is_put => {
+            // The client maps every status 409 to this error, and Azure also responds so for an archived or immutable object.
+            Ok(Err(object_store::Error::AlreadyExists { .. })) if request == Request::Create => {
                 Err(Error::AlreadyExists { key: key.to_owned() })
             }
             Ok(Err(error)) => Err(Error::unavailable(key, describe(&error))),

@@ -156,10 +156,12 @@ async fn a_command_retries_until_the_deadline_and_then_reports_the_cause() {
 }
 
 #[tokio::test]
-async fn a_download_of_an_archived_object_is_reported_with_its_cause() {
+async fn a_download_or_replacement_of_an_archived_object_is_reported_with_its_cause() {
     let (s3, store) = mock();
-    s3.inject(Op::Get, "", Fault::Archived);
+    s3.inject(Op::Any, "", Fault::Archived);
     assert!(matches!(store.get("key").await, Err(Error::Unavailable { .. })));
+    assert!(store.stats().last_error.unwrap().contains("BlobArchived"));
+    assert!(matches!(store.put("key", Bytes::new()).await, Err(Error::Unavailable { .. })));
     assert!(store.stats().last_error.unwrap().contains("BlobArchived"));
 }
 
