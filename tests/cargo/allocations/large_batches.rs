@@ -7,7 +7,7 @@ use jackdaw_storage::{
 
 const MIB: usize = 1 << 20;
 
-struct Unthrottled;
+pub(crate) struct Unthrottled;
 
 impl CompactionHooks for Unthrottled {
     fn throttle(&mut self, _: u64) -> Pace {

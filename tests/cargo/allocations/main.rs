@@ -6,6 +6,7 @@
 
 mod charges;
 mod large_batches;
+mod log_budgets;
 mod metadata_changes;
 mod metadata_responses;
 
