@@ -31,6 +31,8 @@ use super::shared::throttle;
 use super::shared::topic_failures;
 use super::{ConnectionInfo, Context, decode as decode_request};
 use crate::broker::Broker;
+use crate::clients::activity::Identity;
+use crate::clients::disk_waits::Access;
 use crate::clients::{monitor, racks};
 use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::net::Outgoing;
@@ -291,7 +293,7 @@ impl ProduceRun {
             return Ok(());
         }
         self.rejections.end_run();
-        let answered = self.answer(&ResponseEncoder { broker, connection }, responses);
+        let answered = self.answer(&ResponseEncoder { broker, connection }, &monitor::client, responses);
         if self.outcomes.capacity() > KEPT_OUTCOMES {
             *self = ProduceRun { rejections: std::mem::take(&mut self.rejections), ..ProduceRun::default() };
             return answered;
@@ -308,7 +310,13 @@ impl ProduceRun {
         answered
     }
 
-    fn answer(&self, encoder: &ResponseEncoder<'_>, responses: &mut ResponseQueue) -> Result<(), String> {
+    /// Queues the responses. `client` is called only if a request waits for its share of the disk.
+    fn answer(
+        &self,
+        encoder: &ResponseEncoder<'_>,
+        client: &dyn Fn() -> Option<Arc<Identity>>,
+        responses: &mut ResponseQueue,
+    ) -> Result<(), String> {
         let _wakeups = Wakeups::delay();
         let (mut topics, mut outcomes) = (&self.topics[..], &self.outcomes[..]);
         let appended = self.last_offsets.iter().zip(&self.epochs);
@@ -317,7 +325,7 @@ impl ProduceRun {
             let (own_topics, other_topics) = topics.split_at(pending.topics);
             let (own_outcomes, other_outcomes) = outcomes.split_at(pending.outcomes);
             (topics, outcomes) = (other_topics, other_outcomes);
-            let (mut acks, mut waits_for_others) = (Acks::default(), false);
+            let (mut acks, mut waits_for_others, mut disk_wait) = (Acks::default(), false, None);
             while let Some((item, (last_offset, epoch))) =
                 items.next_if(|(item, _)| item.outcome < first + pending.outcomes)
             {
@@ -328,6 +336,10 @@ impl ProduceRun {
                 {
                     waits_for_others = waits_for_others || item.partition.leads_others();
                     item.partition.add_wait(&mut acks, item.outcome - first, last_offset + 1, *epoch);
+                    if item.partition.take_was_paced() && disk_wait.is_none() {
+                        let (clients, topic) = (&encoder.broker.clients, item.partition.topic());
+                        disk_wait = client().and_then(|it| clients.begin_disk_wait(&it, Access::Write, topic));
+                    }
                 }
             }
             first += pending.outcomes;
@@ -356,6 +368,7 @@ impl ProduceRun {
                                 () = deadline => {}
                             },
                         }
+                        drop(disk_wait);
                         for (at, error) in acks.into_failures() {
                             own_outcomes[at].base_offset = -1;
                             fail(&mut own_outcomes[at], errors::not_durable(&error));

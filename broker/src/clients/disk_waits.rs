@@ -13,7 +13,7 @@ const MAX_ENTRIES: usize = 500;
 /// What a request waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Access {
-    /// The topic is held back until the disk has caught up.
+    /// The topic is held back until the disk has caught up, or its syncs take turns in the window of bulk IO.
     Write,
     /// The records are not in the page cache.
     Read,

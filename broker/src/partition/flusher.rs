@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::latency::Histogram;
-use jackdaw_storage::{Journaled, Log, LogDir, StorageError};
+use jackdaw_storage::{Journaled, Log, LogDir, Pacer as _, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::bulk_io::BulkIo;
@@ -33,6 +33,16 @@ pub(super) struct SyncState {
     running: AtomicBool,
     /// A delayed sync is scheduled, as for `flush.ms`.
     later: AtomicBool,
+    /// A sync has needed more than one turn in the device's window since [`Partition::take_was_paced`].
+    was_paced: AtomicBool,
+}
+
+impl Partition {
+    /// Whether the window of bulk IO has delayed a sync of this partition since the last call.
+    pub(crate) fn take_was_paced(&self) -> bool {
+        let was_paced = &self.location.load().sync.was_paced;
+        was_paced.load(Ordering::Relaxed) && was_paced.swap(false, Ordering::Relaxed)
+    }
 }
 
 /// A partition to sync, and the location of its log at the time of the request.
@@ -245,8 +255,10 @@ impl Flusher {
         for (at, target) in std::mem::take(&mut job.wanted).into_iter().enumerate() {
             if left.binary_search(&at).is_ok() {
                 let (topic, bytes) = (target.0.topic().clone(), logs[at].unwritten_bytes());
+                target.1.sync.was_paced.fetch_or(bytes > self.bulk_io.window(), Ordering::Relaxed);
                 job.left.push((target, topic, bytes));
             } else if postponed.binary_search(&at).is_ok() {
+                target.1.sync.was_paced.store(true, Ordering::Relaxed);
                 job.postponed.push(target);
             } else {
                 job.wanted.push(target);

@@ -94,7 +94,8 @@ impl ProduceRun {
             run.batches.clear();
             drop(appending);
             let mut responses = ResponseQueue::counted_in(broker.requests.clone());
-            let answered = run.answer(&ResponseEncoder { broker: &broker, connection: &connection }, &mut responses);
+            let encoder = ResponseEncoder { broker: &broker, connection: &connection };
+            let answered = run.answer(&encoder, &|| client.clone(), &mut responses);
             drop(run);
             match answered {
                 Ok(()) => responses.into_one().await,

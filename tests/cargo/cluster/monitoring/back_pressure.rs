@@ -54,3 +54,23 @@ fn the_slowed_producer_and_its_topic_are_named_and_the_doctor_passes() {
     assert_eq!(scrape.all("jackdaw_bulk_io_wait_seconds_total{").len(), 3);
     assert!(scrape.all("jackdaw_bulk_io_window_bytes{")[0] > 0.0);
 }
+
+#[test]
+fn an_importer_with_acks_all_is_named_and_a_quiet_producer_is_not() {
+    let scratch = TempDir::new().unwrap();
+    let cluster = node_with_slow_disk(&scratch);
+    ["import", "orders"].iter().for_each(|name| cluster.create_topic(name, 1, 1, &[]));
+    let mut importer = cluster.client(1);
+    let request = requests::produce_request("import", 0, -1, Batch::of([vec![0_u8; 1_000_000]]).bytes());
+    std::thread::spawn(move || while importer.try_call(9, &request, PATIENCE).is_some() {});
+    let mut quiet = cluster.client(1);
+    let request = requests::produce_request("orders", 0, -1, Batch::of(["quiet"]).bytes());
+    std::thread::spawn(move || while quiet.try_call(9, &request, PATIENCE).is_some() {});
+
+    let slowed = cluster.wait_for("the doctor's advice", |cluster| {
+        let report: Value = serde_json::from_str(&cluster.jackdaw(&["doctor", "--json"])).unwrap();
+        let advice = report["advice"].as_array()?.iter().filter(|it| it["kind"] == "back-pressure");
+        Some(Vec::from_iter(advice.map(|it| it["summary"].clone()))).filter(|it| !it.is_empty())
+    });
+    assert_eq!(slowed, ["client test is slowed by back-pressure on topic import"]);
+}

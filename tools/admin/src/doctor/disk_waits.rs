@@ -29,8 +29,8 @@ fn finding(reports: &[&Waited]) -> Option<Finding> {
     } else {
         let summary = format!("client {client} is slowed by back-pressure on {topic}");
         Finding::new(Severity::Advice, "back-pressure", summary).with_consequence(
-            "The topic receives records faster than the disk writes them, so its producers wait. That protects the latency of \
-             other topics.",
+            "The topic is written at its share of the disk's speed, so its producers wait. That protects the latency of other \
+             topics.",
         )
     };
     let more = if reports.len() > 1 { format!("; {} more reports", reports.len() - 1) } else { String::new() };
