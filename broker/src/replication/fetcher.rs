@@ -194,18 +194,7 @@ impl Fetcher {
     /// Applies the changes since the last round (assignments, notifications, finished jobs, settings), and marks the affected
     /// partitions for a check.
     fn apply_changes(&mut self) {
-        for (key, followed) in self.assigned.take_changes() {
-            if followed.is_none() {
-                self.progress.forget(&key);
-                self.log_starts.forget(&key);
-            }
-            if let Some(followed) = &followed {
-                // If the log changed its directory before this assignment, the notification went to another fetcher. So check
-                // here.
-                self.assigned.report_if_moved(key, &followed.partition);
-            }
-            self.replicas.assign(key, followed);
-        }
+        self.apply_assignments();
         for key in self.assigned.take_rechecks() {
             if let Some(replica) = self.replicas.get(&key) {
                 self.assigned.report_if_moved(key, &replica.followed.partition);
@@ -222,6 +211,22 @@ impl Fetcher {
         };
         if std::mem::replace(&mut self.conditions, conditions) != conditions {
             self.replicas.mark_all_stale();
+        }
+    }
+
+    /// A partition that was removed releases its token here, unless a job still works on it.
+    fn apply_assignments(&mut self) {
+        for (key, followed) in self.assigned.take_changes() {
+            if followed.is_none() {
+                self.progress.forget(&key);
+                self.log_starts.forget(&key);
+            }
+            if let Some(followed) = &followed {
+                // If the log changed its directory before this assignment, the notification went to another fetcher. So check
+                // here.
+                self.assigned.report_if_moved(key, &followed.partition);
+            }
+            self.replicas.assign(key, followed);
         }
     }
 
@@ -569,7 +574,7 @@ impl Fetcher {
                     self.back_off(key);
                     continue;
                 }
-                let inline = if is_small && round::only_appends(&followed, &data) {
+                let inline = if (is_small || round::record_bytes(&data) == 0) && round::only_appends(&followed, &data) {
                     if last_dir.replace(dir).is_some_and(|last| last != dir) {
                         Wakeups::deliver();
                     }
@@ -614,12 +619,23 @@ impl Fetcher {
             };
             awaited.push((dir, self.jobs.spawn(spawn::job(job))));
         }
+        self.await_jobs(awaited).await;
+    }
+
+    /// Meanwhile, other partitions can move to another fetcher. A replica with nothing to fetch joins the ISR at once, and its commits
+    /// must not wait for the replicas that are catching up.
+    async fn await_jobs(&mut self, mut awaited: Vec<(DirId, AbortHandle)>) {
         let all_ended = async {
-            while !awaited.is_empty()
-                && let Some(Ok((id, outcomes))) = self.jobs.join_next_with_id().await
-            {
-                awaited.retain(|(_, job)| job.id() != id);
-                self.end_job(outcomes);
+            while !awaited.is_empty() {
+                tokio::select! {
+                    biased;
+                    ended = self.jobs.join_next_with_id() => {
+                        let Some(Ok((id, outcomes))) = ended else { break };
+                        awaited.retain(|(_, job)| job.id() != id);
+                        self.end_job(outcomes);
+                    }
+                    () = self.assigned.urgent_change() => self.apply_assignments(),
+                }
             }
         };
         let is_late = tokio::time::timeout(DISK_PATIENCE, all_ended).await.is_err();

@@ -451,6 +451,21 @@ async fn replica_that_is_far_behind_is_handed_to_another_fetcher_until_it_has_ca
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn idle_replica_leaves_a_fetcher_that_is_waiting_for_the_appends_of_others() {
+    let (broker, key, followed) = broker_with(&[]).await;
+    let mut fetcher = fetcher_of(&broker, [(key, followed)]);
+    let endless = (0, fetcher.jobs.spawn(std::future::pending()));
+    let next_turn = fetcher.assigned.take(&key).unwrap().turn.next();
+    assert!(!next_turn.has_come());
+    tokio::select! {
+        biased;
+        () = fetcher.await_jobs(vec![endless]) => {}
+        () = std::future::ready(()) => {}
+    }
+    assert!(next_turn.has_come());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_a_busy_replica_in_the_isr_fetches_more_than_the_default() {
     let cases = [
         (&[][..], true, 10 << 20),
