@@ -2,10 +2,6 @@
 "use strict";
 
 const REFRESH_MS = 5000;
-const TAIL_MS = 1000;
-const TAIL_ROWS = 200;
-const SEARCH_ROWS = 50;
-const SEARCH_STEPS = 16;
 
 const one = (selector, root = document) => root.querySelector(selector);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
@@ -81,76 +77,6 @@ for (const form of all("form[data-filter]")) {
   });
 }
 
-// An element with data-when="NAME=VALUE" is shown only while that field of its form has the value.
-for (const element of all("[data-when]")) {
-  const [name, value] = element.dataset.when.split("=");
-  const field = element.closest("form").elements[name];
-  const update = () => {
-    element.hidden = field.value !== value;
-    for (const input of all("input", element)) input.disabled = element.hidden;
-  };
-  field.addEventListener("change", update);
-  update();
-}
-
-// After a long form, the preview or the error would be out of sight.
-for (const element of all("form > [role=alert], .preview").reverse()) element.scrollIntoView({ block: "nearest" });
-
-// A tombstone has no value.
-const tombstone = one("[name=tombstone]");
-if (tombstone) {
-  const update = () => (one("textarea[name=value]").disabled = tombstone.checked);
-  tombstone.addEventListener("change", update);
-  addEventListener("pageshow", update);
-}
-
-// One request scans only so much. A search follows its own link until it has a page of records, or is stopped.
-async function continueSearch(stop) {
-  for (const button of all("#stop, #tail")) button.addEventListener("click", () => (stop.hidden = true));
-  const list = one("#records");
-  for (let step = 1; step < SEARCH_STEPS && one("[data-partial]") && list.children.length < SEARCH_ROWS; step++) {
-    stop.hidden = false;
-    const page = await load(one("a[rel=next]").href, "document");
-    if (stop.hidden) return;
-    list.append(...one("#records", page).children);
-    one("#progress").replaceWith(one("#progress", page));
-    const known = all("#notices > *").map((notice) => notice.textContent);
-    one("#notices").append(...all("#notices > *", page).filter((notice) => !known.includes(notice.textContent)));
-    const count = list.children.length;
-    all("#records ~ *").forEach((element) => element.remove());
-    list.after(...all(count ? "#records ~ footer" : "#records ~ *", page));
-    one("#records ~ footer span")?.replaceChildren(count === 1 ? "1 record" : `${count} records`);
-  }
-}
-for (const stop of all("#stop")) {
-  continueSearch(stop)
-    .catch((error) => one("#progress")?.append(`. ${error.message}, so the search has stopped.`))
-    .finally(() => (stop.hidden = true));
-}
-
-// The live tail requests the records after the end offsets of the previous response.
-const tail = one("#tail");
-if (tail) {
-  const isOn = () => tail.getAttribute("aria-pressed") === "true";
-  tail.addEventListener("click", () => tail.setAttribute("aria-pressed", String(!isOn())));
-  repeat(async () => {
-    if (!isOn()) return;
-    const list = one("#records");
-    const url = new URL(location.href);
-    url.searchParams.set("after", list.dataset.ends);
-    const page = await load(url, "document");
-    if (!isOn()) return;
-    const fresh = one("#records", page);
-    list.dataset.ends = fresh.dataset.ends;
-    one("#notices").replaceWith(one("#notices", page));
-    if (!fresh.children.length) return;
-    for (const row of fresh.children) row.classList.add("new");
-    list.prepend(...fresh.children);
-    for (const row of [...list.children].slice(TAIL_ROWS)) if (!row.open) row.remove();
-    all("[data-until-tail]").forEach((element) => element.remove());
-  }, TAIL_MS);
-}
-
 function toggleTheme() {
   const root = document.documentElement;
   const system = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
@@ -179,7 +105,7 @@ const shortcuts = {
   "]": () => one("a[rel=next]")?.click(),
   j: () => moveFocus(1),
   k: () => moveFocus(-1),
-  l: () => tail?.click(),
+  l: () => one("#tail")?.click(),
   t: toggleTheme,
 };
 let prefixAt = -Infinity;

@@ -10,9 +10,12 @@ use axum::response::{IntoResponse, Response};
 const CSS: &str = "text/css; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
-const ASSETS: [(&str, &str, &str); 8] = [
+const ASSETS: [(&str, &str, &str); 11] = [
     ("console.css", CSS, include_str!("../assets/console.css")),
+    ("messages.css", CSS, include_str!("../assets/messages.css")),
     ("console.js", SCRIPT, include_str!("../assets/console.js")),
+    ("forms.js", SCRIPT, include_str!("../assets/forms.js")),
+    ("messages.js", SCRIPT, include_str!("../assets/messages.js")),
     ("charts.js", SCRIPT, include_str!("../assets/charts.js")),
     ("theme.js", SCRIPT, include_str!("../assets/theme.js")),
     ("logo.svg", "image/svg+xml", include_str!("../assets/logo.svg")),
