@@ -574,7 +574,9 @@ impl Fetcher {
                     self.back_off(key);
                     continue;
                 }
-                let inline = if (is_small || round::record_bytes(&data) == 0) && round::only_appends(&followed, &data) {
+                // The leader is adding it to the ISR, so it must not wait in a job with the replicas that are catching up.
+                let is_joining = || self.assigned.traffic == Traffic::CatchUp && round::lacks_little(&followed, &data);
+                let inline = if (is_small || is_joining()) && round::only_appends(&followed, &data) {
                     if last_dir.replace(dir).is_some_and(|last| last != dir) {
                         Wakeups::deliver();
                     }
@@ -622,8 +624,8 @@ impl Fetcher {
         self.await_jobs(awaited).await;
     }
 
-    /// Meanwhile, other partitions can move to another fetcher. A replica with nothing to fetch joins the ISR at once, and its commits
-    /// must not wait for the replicas that are catching up.
+    /// Meanwhile, other partitions can move to another fetcher. So the commits of a replica that has joined the ISR do not wait for
+    /// the replicas that are catching up.
     async fn await_jobs(&mut self, mut awaited: Vec<(DirId, AbortHandle)>) {
         let all_ended = async {
             while !awaited.is_empty() {

@@ -185,6 +185,11 @@ pub(super) fn is_small(response: &FetchResponse) -> bool {
     response.responses.iter().flat_map(|topic| &topic.partitions).map(record_bytes).sum::<usize>() <= SMALL_BYTES
 }
 
+/// Whether the replica has every committed record, and `data` adds few bytes.
+pub(super) fn lacks_little(followed: &Followed, data: &PartitionData) -> bool {
+    data.high_watermark <= followed.partition.log().log_end_offset() && record_bytes(data) <= SMALL_BYTES
+}
+
 pub(super) fn record_bytes(data: &PartitionData) -> usize {
     data.records.as_ref().map_or(0, |records| records.len())
 }

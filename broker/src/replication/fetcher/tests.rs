@@ -451,6 +451,27 @@ async fn replica_that_is_far_behind_is_handed_to_another_fetcher_until_it_has_ca
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn replica_that_joins_the_isr_is_not_appended_with_those_that_catch_up() {
+    let broker = TestBroker::start(&[]).await;
+    broker.create("t", 2, &[]);
+    let [(key, joining), (other, behind)] = [0, 1].map(|index| partition_of(&broker, index));
+    let (report_move, mut moves) = tokio::sync::mpsc::unbounded_channel();
+    let assigned = Arc::new(Assigned::for_dir(dir_of(&behind.partition), Traffic::CatchUp, report_move));
+    assigned.put(key, leave_in_sync(&broker, joining));
+    assigned.put(other, behind);
+    let mut fetcher = Fetcher::new(broker.broker().clone(), 2, assigned, Arc::default());
+    fetcher.apply_changes();
+    let mut response = one_record(key.0);
+    let partitions = &mut response.responses[0].partitions;
+    let backlog = partitions[0].clone().with_partition_index(1).with_records(Some(vec![0; 1 << 20].into()));
+    partitions[0].high_watermark = 0;
+    partitions.push(backlog);
+    let for_threads = fetcher.take_inline(response, Duration::ZERO, 1);
+    assert_eq!(Vec::from_iter(for_threads.values().flatten().map(|(key, ..)| *key)), [other]);
+    assert_eq!(moves.try_recv(), Ok((key, Move::To(Traffic::InSync))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn idle_replica_leaves_a_fetcher_that_is_waiting_for_the_appends_of_others() {
     let (broker, key, followed) = broker_with(&[]).await;
     let mut fetcher = fetcher_of(&broker, [(key, followed)]);
