@@ -2,7 +2,7 @@
 //!
 //! Reading order: [`Schema`] parses, compares, decodes and encodes, with one module for each format. [`Budget`] bounds that
 //! work, and [`framing`] finds the schema of a record. [`registry`] is the state of `_schemas`, [`api`] the HTTP API over it, and
-//! [`validation`] the broker's check of produced records.
+//! [`validation`] the broker's check of produced records. [`typed`] is a payload as filters read it.
 
 pub mod api;
 mod avro;
@@ -15,6 +15,7 @@ mod limits;
 mod protobuf;
 pub mod registry;
 mod schema;
+pub mod typed;
 pub mod validation;
 
 pub use budget::Budget;

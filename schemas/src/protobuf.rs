@@ -13,6 +13,7 @@ mod fault;
 mod limits;
 mod link;
 mod maps;
+mod meaning;
 mod model;
 mod print;
 mod repair;
@@ -29,6 +30,7 @@ use self::print::{Style, print};
 use crate::budget::Budget;
 use crate::dependency::Dependency;
 use crate::error::{Error, excerpt};
+use crate::typed::Typed;
 
 /// The steps of a [`Budget`] for each byte of a repaired schema, which is linked up to three times as often.
 const REPAIR_STEPS_PER_BYTE: u64 = 30;
@@ -151,7 +153,11 @@ impl Schema {
     }
 
     pub(crate) fn decode(&self, message: &[u32], payload: &[u8], budget: &mut Budget) -> Result<String, Error> {
-        Ok(decode::decode(&self.model, self.message(message)?, payload, budget)?)
+        Ok(decode::decode(&self.model, self.message(message)?, payload, budget, false)?.json)
+    }
+
+    pub(crate) fn decode_typed(&self, message: &[u32], payload: &[u8], budget: &mut Budget) -> Result<Typed, Error> {
+        Ok(decode::decode(&self.model, self.message(message)?, payload, budget, true)?)
     }
 
     pub(crate) fn encode(&self, message: &[u32], json: &str) -> Result<Vec<u8>, Error> {

@@ -9,6 +9,7 @@ use crate::budget::Budget;
 use crate::dependency::Dependency;
 use crate::error::{Error, excerpt};
 use crate::limits::{MAX_REFERENCES, MAX_RESOLVED_BYTES, MAX_SCHEMA_BYTES};
+use crate::typed::Typed;
 use crate::{avro, json, protobuf};
 
 /// A `schemaType`.
@@ -206,7 +207,7 @@ impl Schema {
     }
 
     /// The name that RecordNameStrategy uses: the full name of the Avro type or of the message, or JSON Schema's `title`.
-    pub(crate) fn record_name(&self, message: &[u32]) -> Option<String> {
+    pub fn record_name(&self, message: &[u32]) -> Option<String> {
         match &self.0 {
             Parsed::Avro(it) => it.record_name(),
             Parsed::Json(it) => it.record_name(),
@@ -238,6 +239,16 @@ impl Schema {
             Parsed::Avro(it) => it.decode(payload, budget),
             Parsed::Json(_) => json::decode(payload),
             Parsed::Protobuf(it) => it.decode(message, payload, budget),
+        }
+    }
+
+    /// The payload with what the schema adds to [`Schema::decode`]: the types of values, and Protobuf's defaults.
+    pub fn decode_typed(&self, message: &[u32], payload: &[u8]) -> Result<Typed, Error> {
+        let budget = &mut Budget::for_bytes(payload.len());
+        match &self.0 {
+            Parsed::Avro(it) => it.decode_typed(payload, budget),
+            Parsed::Json(_) => json::decode(payload).map(Typed::from),
+            Parsed::Protobuf(it) => it.decode_typed(message, payload, budget),
         }
     }
 

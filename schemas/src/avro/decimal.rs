@@ -6,6 +6,7 @@ use super::Kind;
 use super::fault::{Result, fault};
 use super::syntax::Json;
 use crate::error::excerpt;
+use crate::typed::decimal_text;
 
 /// Conversion takes quadratic time, so a larger type is treated as plain bytes.
 const MAX_PRECISION: usize = 1_000;
@@ -37,13 +38,7 @@ impl Decimal {
         if bytes.len() > MAX_BYTES {
             return Err(fault!("the decimal has {} bytes, and its precision is {}", bytes.len(), self.precision));
         }
-        let unscaled = BigInt::from_signed_bytes_be(bytes);
-        let sign = if unscaled.sign() == Sign::Minus { "-" } else { "" };
-        let mut text = format!("{sign}{:0width$}", unscaled.magnitude(), width = self.scale + 1);
-        if self.scale > 0 {
-            text.insert(text.len() - self.scale, '.');
-        }
-        Ok(text)
+        Ok(decimal_text(&BigInt::from_signed_bytes_be(bytes), self.scale))
     }
 
     /// In Avro's JSON encoding, "5" is the byte 53. A string needs its decimal point, so that it is not misread.

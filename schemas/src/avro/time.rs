@@ -1,4 +1,4 @@
-//! The logical types for dates and times: from ISO 8601 to their numbers.
+//! The logical types for dates and times: from ISO 8601 to their numbers, and from those to their meaning.
 
 use std::fmt;
 
@@ -8,6 +8,7 @@ use super::Kind;
 use super::fault::{Result, fault};
 use super::syntax::Json;
 use crate::error::excerpt;
+use crate::typed::{self, TimeForm};
 
 const NANOS_PER_DAY: i64 = 86_400_000_000_000;
 static ALL: [Time; 9] = [
@@ -41,6 +42,16 @@ impl Time {
     pub(super) fn of(kind: &Kind, json: &Json) -> Option<&'static Time> {
         let name = json.string_at("logicalType")?;
         ALL.iter().find(|it| it.name == name && it.keyword == kind.keyword())
+    }
+
+    pub(super) fn at(&self, units: i64) -> typed::Time {
+        let form = match self.form {
+            Form::Date => TimeForm::Date,
+            Form::TimeOfDay => TimeForm::TimeOfDay,
+            Form::Zoned => TimeForm::Zoned,
+            Form::Local => TimeForm::Local,
+        };
+        typed::Time { form, nanos: i128::from(units) * i128::from(self.unit_nanos) }
     }
 
     pub(super) fn parse(&self, text: &str) -> Result<i64> {

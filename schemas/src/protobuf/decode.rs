@@ -2,6 +2,9 @@
 //!
 //! It builds no tree of values, which could take hundreds of times the size of the payload. Like other parsers, it
 //! merges the occurrences of a singular message, and otherwise keeps the last value. An unknown field becomes `"@NUMBER"`.
+//!
+//! The mapping omits a field that is not in the payload. The typed form has each one that cannot be absent: a list, a map, and a
+//! scalar of proto3 that is neither `optional` nor in a oneof.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{Debug, Display, Write};
@@ -11,24 +14,29 @@ use prost_reflect::prost_types::{Duration, Timestamp};
 use serde_json::Value;
 
 use super::fault::{Fault, descend};
+use super::meaning;
 use super::model::{Field, Form, Message, Model, Shape, Type};
 use super::print::camel_case;
 use super::wire::{self, Raw};
 use crate::budget::Budget;
+use crate::typed::{Meaning, Time, TimeForm, Typed};
 
 /// The values of the fields that are present, by number.
 type Values<'a> = BTreeMap<u32, Vec<Raw<'a>>>;
 
-pub(super) fn decode(model: &Model, message: &Message, payload: &[u8], budget: &mut Budget) -> Result<String, Fault> {
-    let mut decoder = Decoder { model, budget, out: String::new() };
+pub(super) fn decode(model: &Model, message: &Message, payload: &[u8], budget: &mut Budget, is_typed: bool) -> Result<Typed, Fault> {
+    let mut decoder = Decoder { model, budget, out: String::new(), meanings: Vec::new(), is_typed };
     decoder.message(message, &[Raw { bits: 0, bytes: payload }], 0)?;
-    Ok(decoder.out)
+    Ok(Typed { json: decoder.out, meanings: decoder.meanings })
 }
 
 struct Decoder<'a> {
     model: &'a Model,
     budget: &'a mut Budget,
     out: String,
+    meanings: Vec<(usize, Meaning)>,
+    /// Whether defaults are written, and `meanings` is filled.
+    is_typed: bool,
 }
 
 impl Decoder<'_> {
@@ -41,6 +49,16 @@ impl Decoder<'_> {
 
     fn quoted(&mut self, text: impl Display) -> Result<(), Fault> {
         self.put(format_args!("\"{text}\""))
+    }
+
+    /// Describes the value that is written next.
+    fn mean(&mut self, meaning: impl FnOnce() -> Option<Meaning>) -> Result<(), Fault> {
+        let Some(meaning) = self.is_typed.then(meaning).flatten() else { return Ok(()) };
+        if let Meaning::Decimal(digits) = &meaning {
+            self.budget.spend(3 * digits.len() as u64)?;
+        }
+        self.meanings.push((self.out.len(), meaning));
+        Ok(())
     }
 
     fn separate(&mut self) {
@@ -68,6 +86,12 @@ impl Decoder<'_> {
                     .map_err(|fault| fault.in_field(&field.name))?;
             }
         }
+        if self.is_typed && message.form == Form::Object {
+            self.budget.spend(message.fields.len() as u64 / 4)?;
+            for field in message.fields.iter().filter(|it| it.has_default_value()) {
+                values.entry(field.number).or_default();
+            }
+        }
         Ok(values)
     }
 
@@ -78,6 +102,7 @@ impl Decoder<'_> {
         match message.form {
             Form::Any if !values.is_empty() => self.any(last(first).text()?, last(second), depth),
             Form::Object | Form::Any => {
+                self.mean(|| meaning::of_message(&message.name, |number| last(all(&values, number))))?;
                 self.put("{")?;
                 self.members(message, &values, depth)?;
                 self.put("}")
@@ -94,6 +119,10 @@ impl Decoder<'_> {
             form @ (Form::Timestamp | Form::Duration) => {
                 let (seconds, nanos) = (last(first).bits as i64, last(second).bits as i32);
                 form.check_time(seconds, nanos)?;
+                self.mean(|| {
+                    let form = if form == Form::Timestamp { TimeForm::Zoned } else { TimeForm::Duration };
+                    Some(Meaning::Time(Time { form, nanos: i128::from(seconds) * 1_000_000_000 + i128::from(nanos) }))
+                })?;
                 match form {
                     Form::Timestamp => self.quoted(Timestamp { seconds, nanos }),
                     _ => self.quoted(Duration { seconds, nanos }),
@@ -193,8 +222,8 @@ impl Decoder<'_> {
             Type::Int64 | Type::Sfixed64 => self.quoted(bits as i64),
             Type::Uint64 | Type::Fixed64 => self.quoted(bits),
             Type::Sint64 => self.quoted(unzigzag(bits)),
-            Type::Float => self.float(f32::from_bits(bits as u32)),
-            Type::Double => self.float(f64::from_bits(bits)),
+            Type::Float => self.float(f32::from_bits(bits as u32), Meaning::Float),
+            Type::Double => self.float(f64::from_bits(bits), Meaning::Double),
             Type::String => self.put(Value::from(raw.text()?)),
             Type::Enum if self.model.enums[field.target].is_null() => self.put("null"),
             Type::Enum => match self.model.enums[field.target].names.get(&(bits as i32)) {
@@ -205,7 +234,8 @@ impl Decoder<'_> {
         }
     }
 
-    fn float(&mut self, value: impl Into<f64> + Debug + Copy) -> Result<(), Fault> {
+    fn float(&mut self, value: impl Into<f64> + Debug + Copy, meaning: Meaning) -> Result<(), Fault> {
+        self.mean(|| Some(meaning))?;
         match value.into() {
             f64::INFINITY => self.quoted("Infinity"),
             f64::NEG_INFINITY => self.quoted("-Infinity"),

@@ -281,6 +281,11 @@ impl Field {
         matches!(self.shape, Shape::Repeated | Shape::Packed | Shape::Map)
     }
 
+    /// Whether the field has a value although the payload lacks it. An extension is no part of its message until it is set.
+    pub(super) fn has_default_value(&self) -> bool {
+        (self.shape == Shape::Implicit || self.is_repeated()) && !self.name.starts_with('[')
+    }
+
     pub(super) fn is_required(&self) -> bool {
         matches!(self.shape, Shape::Required(_))
     }
