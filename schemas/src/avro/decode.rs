@@ -35,7 +35,15 @@ impl Schema {
             payload
         };
         let limit = MAX_RESOLVED_BYTES + MAX_EXPANSION * payload.len();
-        let mut decoder = Decoder { schema: self, input: Input(payload), budget, out: String::new(), meanings: Vec::new(), is_typed, limit };
+        let mut decoder = Decoder {
+            schema: self,
+            input: Input(payload),
+            budget,
+            out: String::new(),
+            meanings: Vec::new(),
+            is_typed,
+            limit,
+        };
         decoder.value(self.root, false, 0)?;
         decoder.input.finish()?;
         Ok(Typed { json: decoder.out, meanings: decoder.meanings })

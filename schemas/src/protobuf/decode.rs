@@ -24,7 +24,13 @@ use crate::typed::{Meaning, Time, TimeForm, Typed};
 /// The values of the fields that are present, by number.
 type Values<'a> = BTreeMap<u32, Vec<Raw<'a>>>;
 
-pub(super) fn decode(model: &Model, message: &Message, payload: &[u8], budget: &mut Budget, is_typed: bool) -> Result<Typed, Fault> {
+pub(super) fn decode(
+    model: &Model,
+    message: &Message,
+    payload: &[u8],
+    budget: &mut Budget,
+    is_typed: bool,
+) -> Result<Typed, Fault> {
     let mut decoder = Decoder { model, budget, out: String::new(), meanings: Vec::new(), is_typed };
     decoder.message(message, &[Raw { bits: 0, bytes: payload }], 0)?;
     Ok(Typed { json: decoder.out, meanings: decoder.meanings })

@@ -2,18 +2,26 @@
 //!
 //! A field is `key`, `value` or `headers`, followed by a JSONPath. It may select several values, and a condition holds if one of
 //! them satisfies it. `!=` is the negation of `=`, so it also holds for a missing field.
+//!
+//! Reading order: `parse` (the syntax), `document` (a record's data as a tree), `path` (what a field selects), `literal` (how a value
+//! compares), and `undecoded` (the records that could not be judged).
 
+mod document;
+mod literal;
 mod parse;
+mod path;
+mod undecoded;
 
-use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use serde_json::Value;
-use serde_json_path::JsonPath;
+use document::{Content, Node, Spelling};
+use literal::Literal;
+pub use parse::{MAX_COLUMNS, SyntaxError};
+pub use undecoded::{Census, Doubt, Failure, MAX_IDS, Reading, Undecoded, is_likely_id};
 
-pub use parse::SyntaxError;
+use crate::registry::Part;
 
 /// The characters that an [`Excerpt`] has before its match, of its match, and after it.
 const EXCERPT_CHARACTERS: [usize; 3] = [40, 200, 60];
@@ -26,13 +34,19 @@ pub enum Root {
     Headers,
 }
 
+impl From<Part> for Root {
+    fn from(part: Part) -> Root {
+        if part == Part::Key { Root::Key } else { Root::Value }
+    }
+}
+
 /// A path into a record, such as `value.items[0].sku`.
 #[derive(Debug, Clone)]
 pub struct FieldPath {
     /// As the user wrote it.
     pub text: String,
     pub root: Root,
-    path: JsonPath,
+    path: Vec<path::Step>,
 }
 
 /// Conditions that must all hold.
@@ -49,20 +63,15 @@ enum Test {
     Compare(&'static [Ordering], Literal),
 }
 
-#[derive(Debug, Clone)]
-struct Literal {
-    text: String,
-    /// A number without quotes is compared as a number, also with a string of digits, which is how Protobuf's JSON has an int64.
-    is_number: bool,
-}
-
-/// A record's data, which is parsed when a field first needs it. A key or a value that has a schema is given as its JSON.
+/// A record's data, which is parsed when a field first needs it.
 pub struct Fields<'a> {
     key: Option<&'a [u8]>,
     value: Option<&'a [u8]>,
     headers: &'a [(&'a [u8], Option<&'a [u8]>)],
+    /// By [`Root`]; the headers have none.
+    readings: &'a [Reading],
     /// By [`Root`].
-    parsed: [OnceCell<Value>; 3],
+    parsed: [OnceCell<Node<'a>>; 3],
 }
 
 /// A match with the text around it.
@@ -81,29 +90,30 @@ impl<'a> Fields<'a> {
         value: Option<&'a [u8]>,
         headers: &'a [(&'a [u8], Option<&'a [u8]>)],
     ) -> Fields<'a> {
-        Fields { key, value, headers, parsed: Default::default() }
+        Fields { key, value, headers, readings: &[], parsed: Default::default() }
     }
 
-    /// Of several headers with one name, the last one counts.
-    fn root(&self, root: Root) -> &Value {
-        self.parsed[root as usize].get_or_init(|| match root {
-            Root::Key => document(self.key),
-            Root::Value => document(self.value),
-            Root::Headers => {
-                let header =
-                    |(name, value): &(&[u8], _)| (String::from_utf8_lossy(name).into_owned(), document(*value));
-                Value::Object(self.headers.iter().map(header).collect())
-            }
+    /// Applies what the schemas of the key and the value have yielded.
+    pub fn with_readings(self, readings: &'a [Reading; 2]) -> Fields<'a> {
+        Fields { readings, ..self }
+    }
+
+    fn root(&self, root: Root) -> &Node<'a> {
+        self.parsed[root as usize].get_or_init(|| match (self.readings.get(root as usize), root) {
+            (Some(Reading::Decoded(typed)), _) => Node::typed(typed),
+            (_, Root::Key) => Node::plain(self.key),
+            (_, Root::Value) => Node::plain(self.value),
+            (_, Root::Headers) => Node::headers(self.headers),
         })
     }
 
-    fn select(&self, field: &FieldPath) -> Vec<&Value> {
-        field.path.query(self.root(field.root)).all()
+    fn select(&self, field: &FieldPath) -> Vec<&Node<'a>> {
+        path::select(self.root(field.root), &field.path)
     }
 
     /// The field's values with commas between them, in about `max_bytes`. `None` if it is missing.
     pub fn text(&self, field: &FieldPath, max_bytes: usize) -> Option<String> {
-        let mut values = self.select(field).into_iter().map(text_of);
+        let mut values = self.select(field).into_iter().map(|value| value.text(Spelling::Shown));
         let mut text = values.next()?.into_owned();
         while let Some(value) = values.next().filter(|_| text.len() <= max_bytes) {
             text.extend([", ", &value]);
@@ -115,39 +125,34 @@ impl<'a> Fields<'a> {
     /// The paths of the first `most` fields that have no members, with `[*]` for the items of an array.
     pub fn paths(&self, most: usize) -> Vec<String> {
         let mut paths = Vec::new();
-        for (name, root) in parse::ROOTS.into_iter().filter(|(_, root)| self.root(*root).is_object()) {
-            add_paths(self.root(root), name.to_owned(), most, &mut paths);
+        for (name, root) in parse::ROOTS {
+            let root = self.root(root).unwrapped();
+            if has_members(root) {
+                add_paths(root, name.to_owned(), most, &mut paths);
+            }
         }
-        paths.retain(|path| path.contains(['.', '[']));
         paths
     }
 }
 
-fn add_paths(value: &Value, path: String, most: usize, paths: &mut Vec<String>) {
-    match value {
-        _ if paths.len() >= most || path.len() > parse::MAX_BYTES / parse::MAX_COLUMNS => {}
-        Value::Object(members) if !members.is_empty() => {
+/// A date or a decimal is one value, although Protobuf's JSON has an object for it.
+fn has_members(value: &Node<'_>) -> bool {
+    value.meaning.is_none() && matches!(&value.content, Content::Object(members) if !members.is_empty())
+}
+
+fn add_paths(value: &Node<'_>, path: String, most: usize, paths: &mut Vec<String>) {
+    match &value.content {
+        _ if paths.len() >= most || path.len() > parse::MAX_BYTES / MAX_COLUMNS => {}
+        Content::Object(members) if has_members(value) => {
             for (name, member) in members {
-                add_paths(member, path.clone() + &parse::member(name), most, paths);
+                add_paths(member.unwrapped(), path.clone() + &parse::member(name), most, paths);
             }
         }
-        Value::Array(items) if items.first().is_some_and(Value::is_object) => {
-            add_paths(&items[0], path + "[*]", most, paths);
+        Content::Array(items) if items.first().is_some_and(|item| has_members(item.unwrapped())) => {
+            add_paths(items[0].unwrapped(), path + "[*]", most, paths);
         }
         _ => paths.push(path),
     }
-}
-
-/// Anything but a JSON object, array or string is text. A number then keeps its spelling, and is still compared as a number.
-fn document(data: Option<&[u8]>) -> Value {
-    let Some(data) = data else { return Value::Null };
-    let is_json = matches!(data.trim_ascii_start().first(), Some(b'{' | b'[' | b'"'));
-    let parsed = is_json.then(|| serde_json::from_slice(data).ok()).flatten();
-    parsed.unwrap_or_else(|| Value::String(String::from_utf8_lossy(data).into_owned()))
-}
-
-fn text_of(value: &Value) -> Cow<'_, str> {
-    value.as_str().map_or_else(|| value.to_string().into(), Cow::Borrowed)
 }
 
 impl FieldFilter {
@@ -156,55 +161,63 @@ impl FieldFilter {
         self.0.iter().any(|(field, _)| field.root == root)
     }
 
+    /// A part that is not decoded is compared as its bytes; see [`FieldFilter::doubt`].
     pub fn matches(&self, fields: &Fields<'_>) -> bool {
-        self.0.iter().all(|(field, test)| {
-            let values = fields.select(field);
-            match test {
-                Test::NotEqual(_) => values.iter().all(|value| test.holds_for(value)),
-                _ => values.iter().any(|value| test.holds_for(value)),
-            }
-        })
+        self.0.iter().all(|(field, test)| test.holds(&fields.select(field)))
+    }
+
+    /// Why [`FieldFilter::matches`] may be wrong: a condition depends on a part that is not decoded, and all others hold.
+    pub fn doubt<'a>(&self, fields: &Fields<'a>) -> Option<&'a Doubt> {
+        let readings = fields.readings;
+        let doubt_of = |(field, test): &(FieldPath, Test)| {
+            readings.get(field.root as usize)?.doubt().filter(|_| !field.path.is_empty() || !test.is_about_null())
+        };
+        let doubt = self.0.iter().find_map(doubt_of)?;
+        let mut others = self.0.iter().filter(|condition| doubt_of(condition).is_none());
+        others.all(|(field, test)| test.holds(&fields.select(field))).then_some(doubt)
     }
 
     /// For each condition, the first value that satisfies it.
     pub fn excerpts(&self, fields: &Fields<'_>) -> Vec<Excerpt> {
         let excerpt = |(field, test): &(FieldPath, Test)| {
-            let text = text_of(fields.select(field).into_iter().find(|value| test.holds_for(value))?);
-            let range = if let Test::Contains(part) = test { find_lowercase(&text, part)? } else { 0..text.len() };
-            Some(Excerpt::new(&field.text, &text, range))
+            let value = fields.select(field).into_iter().find(|value| test.holds_for(value))?;
+            [Spelling::Shown, Spelling::Json].into_iter().find_map(|spelling| {
+                let text = value.text(spelling);
+                let range = if let Test::Contains(part) = test { find_lowercase(&text, part)? } else { 0..text.len() };
+                Some(Excerpt::new(&field.text, &text, range))
+            })
         };
         self.0.iter().filter_map(excerpt).collect()
     }
 }
 
 impl Test {
-    fn holds_for(&self, value: &Value) -> bool {
+    fn holds(&self, values: &[&Node<'_>]) -> bool {
+        match self {
+            Test::NotEqual(_) => values.iter().all(|value| self.holds_for(value)),
+            _ => values.iter().any(|value| self.holds_for(value)),
+        }
+    }
+
+    fn holds_for(&self, value: &Node<'_>) -> bool {
         match self {
             Test::Exists => !value.is_null(),
-            Test::Contains(part) => !value.is_null() && text_of(value).to_lowercase().contains(part),
+            Test::Contains(part) => {
+                let is_in = |spelling| value.text(spelling).to_lowercase().contains(part);
+                !value.is_null() && (is_in(Spelling::Json) || value.has_two_spellings() && is_in(Spelling::Shown))
+            }
             Test::NotEqual(literal) => literal.order_of(value) != Some(Ordering::Equal),
             Test::Compare(accepted, literal) => literal.order_of(value).is_some_and(|order| accepted.contains(&order)),
         }
     }
-}
 
-impl Literal {
-    /// How `value` compares with this. Only numbers and strings have an order.
-    fn order_of(&self, value: &Value) -> Option<Ordering> {
-        let text = text_of(value);
-        if !self.is_number {
-            return Some((*text).cmp(self.text.as_str())).filter(|order| value.is_string() || order.is_eq());
-        }
-        // Ids of 64 bits differ in digits that a float lacks.
-        match (text.parse::<i128>(), self.text.parse::<i128>()) {
-            (Ok(own), Ok(other)) => Some(own.cmp(&other)),
-            _ => number(&text)?.partial_cmp(&number(&self.text)?),
+    fn is_about_null(&self) -> bool {
+        match self {
+            Test::Exists => true,
+            Test::Contains(_) => false,
+            Test::NotEqual(literal) | Test::Compare(_, literal) => literal.text == "null",
         }
     }
-}
-
-fn number(text: &str) -> Option<f64> {
-    text.parse().ok().filter(|number: &f64| number.is_finite())
 }
 
 /// The first range of `text` whose lowercase form has `lowercase`.

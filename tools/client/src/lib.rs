@@ -6,6 +6,7 @@
 
 #![allow(clippy::disallowed_methods, reason = "a tool runs by the clock of its machine and on the files of its user")]
 
+pub mod binary;
 mod committed;
 pub mod configs;
 mod connection;

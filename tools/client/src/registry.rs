@@ -14,13 +14,14 @@ use std::time::Duration;
 
 use hyper::Method;
 use jackdaw_schemas::framing::SchemaId;
+pub use jackdaw_schemas::typed::Typed;
 use jackdaw_schemas::{MAX_REFERENCES, MAX_RESOLVED_BYTES};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-pub use codec::{Codec, Decoded, Decoder, Part, context_prefix};
+pub use codec::{Codec, Decoded, Decoder, Part, Read, context_prefix};
 pub use error::RegistryError;
 use http::Transport;
 pub use model::{Definition, Reference, Resolved, Selector, Setting, Verdict, Version, Versioned};

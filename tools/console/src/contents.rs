@@ -1,127 +1,32 @@
-//! The search in the keys, values and headers of records. A field is searched as the page shows it: decoded, if it has a schema.
+//! The search in the keys, values and headers of records. A field that has a schema is decoded, whichever view shows it.
 
-use std::sync::OnceLock;
+mod text;
 
 use futures_util::future::BoxFuture;
-use jackdaw_admin::records::{Extracts, Filter};
-use jackdaw_client::filter::{Excerpt, FieldFilter, FieldPath, Fields, Root, find_lowercase};
-use jackdaw_client::registry::Part;
+use jackdaw_admin::records::{self, Extracts, Field, Filter};
+use jackdaw_client::filter::{Census, Doubt, Failure, FieldFilter, FieldPath, Fields, Reading, Root, Undecoded};
+use jackdaw_client::registry::{Part, Read, Typed};
 use jackdaw_protocol::records::Record;
+use jackdaw_schemas::Schema;
 use jackdaw_schemas::framing::Framed;
-use jackdaw_terminal::record_data::is_same_key;
 use tokio::sync::Mutex;
 
-use crate::decoding::Decoding;
+use self::text::{Key, Term};
+use crate::decoding::{Decoding, field_of};
 use crate::payload::{self, Encoding};
 
-const MAX_TERM_BYTES: usize = 1024;
-/// The largest key or value that is decoded, as on a record's own page, or parsed for a filter or a column.
-const MAX_DECODED_BYTES: usize = 1 << 20;
-/// What a header adds to that size beyond its bytes, so that many empty ones are bounded too.
+/// The largest key or value that is decoded, as on a record's own page. JSON of this size is always parsed.
+pub(crate) const MAX_DECODED_BYTES: usize = 1 << 20;
+/// Larger JSON is parsed up to this size, if it has few values: each takes about 64 bytes of memory.
+const MAX_PARSED_BYTES: usize = 16 << 20;
+const MAX_PARSED_VALUES: usize = 1 << 18;
+/// What a header adds to the size of the headers beyond its bytes, so that many empty ones are bounded too.
 const HEADER_BYTES: usize = 64;
 const MAX_COLUMN_BYTES: usize = 400;
-/// The bytes on each side of a match in hex. They are more than an excerpt shows, so that it marks the omission.
-const HEX_CONTEXT_BYTES: usize = 24;
-
-/// A complete key to search for.
-struct Key {
-    text: String,
-    /// The bytes that the text spells in hex, in which the list shows a binary key.
-    binary: Option<Vec<u8>>,
-}
-
-impl Key {
-    /// `None` for an empty field.
-    fn parse(text: &str, view: Encoding) -> Result<Option<Key>, String> {
-        let binary = payload::parse(text, Encoding::Hex);
-        let binary = if view == Encoding::Hex { Some(binary?) } else { binary.ok() };
-        Ok((!text.is_empty()).then(|| Key { text: text.to_owned(), binary }))
-    }
-
-    /// `decoded` is the key's JSON, if it has a schema or is shown as a number.
-    fn matches(&self, key: &[u8], decoded: Option<&str>, view: Encoding) -> bool {
-        let is_spelled_in_hex = self.binary.as_deref() == Some(key);
-        if view == Encoding::Hex {
-            return is_spelled_in_hex;
-        }
-        // Numbers are compared as text, because parsing could round them.
-        let plain_json = || str::from_utf8(key).ok().filter(|text| text.starts_with(['{', '[', '"']));
-        key == self.text.as_bytes()
-            || decoded.or_else(plain_json).is_some_and(|json| is_same_key(json, &self.text))
-            || is_spelled_in_hex && decoded.is_none() && !payload::is_text(key, false)
-            || self.text.contains('\\') && payload::text(key) == self.text
-    }
-}
-
-/// A part of a value or header to search for. It is not empty.
-enum Term {
-    /// Alternative spellings, in lowercase.
-    Text(Vec<String>),
-    Bytes(Vec<u8>),
-}
-
-impl Term {
-    /// `None` for an empty field.
-    fn parse(text: &str, view: Encoding) -> Result<Option<Term>, String> {
-        if text.len() > MAX_TERM_BYTES {
-            return Err(format!("the limit is {MAX_TERM_BYTES} bytes"));
-        }
-        if view == Encoding::Hex {
-            return Ok(Some(payload::parse(text, view)?).filter(|bytes| !bytes.is_empty()).map(Term::Bytes));
-        }
-        // A member that is copied from indented JSON has a space that the record may lack.
-        let mut spellings = vec![text.to_lowercase(), text.to_lowercase().replace("\": ", "\":")];
-        spellings.dedup();
-        Ok((!text.is_empty()).then_some(Term::Text(spellings)))
-    }
-
-    /// The first match in `data`.
-    fn find(&self, label: &str, data: &[u8]) -> Option<Excerpt> {
-        match self {
-            Term::Bytes(bytes) => {
-                let start = data.windows(bytes.len()).position(|window| window == bytes)?;
-                let (first, end) = (start.saturating_sub(HEX_CONTEXT_BYTES), start + bytes.len());
-                let text = payload::hex(&data[first..data.len().min(end + HEX_CONTEXT_BYTES)]);
-                Some(Excerpt::new(label, &text, 3 * (start - first)..3 * (end - first) - 1))
-            }
-            Term::Text(spellings) => {
-                let find_in = |text: &str| {
-                    let range = spellings.iter().find_map(|spelling| find_lowercase(text, spelling))?;
-                    Some(Excerpt::new(label, text, range))
-                };
-                let mut texts = data.utf8_chunks().map(|chunk| chunk.valid());
-                texts.find_map(|text| find_in(text).or_else(|| find_in(&unescaped(text)?)))
-            }
-        }
-    }
-
-    /// The first match in a record's value, which is `json` if it was decoded, or else in its headers.
-    fn find_in_record(&self, record: &Record<'_>, json: Option<&str>, view: Encoding) -> Option<Excerpt> {
-        let find = |label: &str, data: &[u8]| {
-            self.find(label, payload::integer(data, view).as_ref().map_or(data, |it| it.as_bytes()))
-        };
-        json.map(str::as_bytes).or(record.value).and_then(|value| find("value", value)).or_else(|| {
-            record.headers().find_map(|header| {
-                let label = || format!("header {}", payload::text(header.key));
-                find("header", header.key).or_else(|| find(&label(), header.value?))
-            })
-        })
-    }
-}
-
-/// JSON with the escapes in its strings resolved, such as the `\u00e4` that Python writes. `None` if it has none, or is not JSON.
-fn unescaped(json: &str) -> Option<String> {
-    if !json.contains('\\') {
-        return None;
-    }
-    let (mut text, mut rest) = (String::new(), json);
-    while let Some(start) = rest.find('"') {
-        let mut strings = serde_json::Deserializer::from_str(&rest[start..]).into_iter::<String>();
-        text.extend([&rest[..=start], strings.next()?.ok()?.as_str(), "\""]);
-        rest = &rest[start + strings.byte_offset()..];
-    }
-    Some(text + rest)
-}
+const ROOTS: [Root; 3] = [Root::Key, Root::Value, Root::Headers];
+const PARTS: [Part; 2] = [Part::Key, Part::Value];
+/// The JSON that a list shows, in which a key or a text is searched.
+const AS_SHOWN: Read<Typed> = |schema, message, payload| schema.decode(message, payload).map(Typed::from);
 
 /// The fields of the search form.
 pub(crate) struct Wanted {
@@ -149,125 +54,193 @@ impl Wanted {
     pub(crate) fn is_search(&self) -> bool {
         self.key.is_some() || self.term.is_some() || self.filter.is_some()
     }
-
-    fn filter_reads(&self, root: Root) -> bool {
-        self.filter.as_ref().is_some_and(|filter| filter.reads(root))
-    }
 }
 
 /// The filter of one page.
 pub(crate) struct Contents<'a> {
     wanted: Wanted,
     /// The scans of all leaders share it. Locking it also yields now and then, so other requests proceed.
-    decoding: Mutex<Option<Decoding<'a>>>,
-    undecoded: OnceLock<String>,
+    reader: Mutex<Reader<'a>>,
+}
+
+struct Reader<'a> {
+    /// `None` without a registry.
+    decoding: Option<Decoding<'a>>,
+    census: Census,
 }
 
 impl<'a> Contents<'a> {
     pub(crate) fn new(wanted: Wanted, decoding: Option<Decoding<'a>>) -> Contents<'a> {
-        Contents { wanted, decoding: Mutex::new(decoding), undecoded: OnceLock::new() }
+        Contents { wanted, reader: Mutex::new(Reader { decoding, census: Census::default() }) }
     }
 
-    /// Returns the decoding with its schemas, and why some keys or values could not be searched as the page shows them.
-    pub(crate) fn finish(self) -> (Option<Decoding<'a>>, Option<String>) {
-        (self.decoding.into_inner(), self.undecoded.into_inner())
+    /// Returns the decoding with its schemas, and the records that may match but could not be decoded.
+    pub(crate) fn finish(self) -> (Option<Decoding<'a>>, Option<Undecoded>) {
+        let Reader { decoding, census } = self.reader.into_inner();
+        (decoding, census.undecoded())
     }
 
-    /// The JSON of a field that has a schema or is shown as a number. Its size is subtracted from `budget`.
-    async fn decoded(&self, record: &Record<'_>, part: Part, budget: &mut usize) -> Option<String> {
-        let mut decoding = self.decoding.lock().await;
-        let data = if part == Part::Key { record.key } else { record.value }?;
-        if let Some(number) = payload::integer(data, self.wanted.view) {
-            return Some(number);
-        }
-        let decoding = decoding.as_mut()?;
+    /// Decodes a part if it has a schema, and subtracts the size of its JSON from `budget`.
+    async fn read(&self, record: &Record<'_>, part: Part, read: Read<Typed>, budget: &mut usize) -> Reading {
+        let Reader { decoding, census } = &mut *self.reader.lock().await;
+        let Some(data) = (if part == Part::Key { record.key } else { record.value }) else { return Reading::Raw };
         let header = record.headers().filter(|it| it.key == part.header().as_bytes()).last().and_then(|it| it.value);
-        let id = Framed::parse(data, header)?.id;
-        let result = match data.len() {
-            ..=MAX_DECODED_BYTES => decoding.decode(id, data, header).await,
-            _ => Err(format!("a {} is too large to decode", part.name())),
+        let name = part.name();
+        let failure = match (Framed::parse(data, header), decoding) {
+            (None, _) | (_, None) => None,
+            _ if data.len() > MAX_DECODED_BYTES => Some(Failure::Undecodable(format!(
+                "its {name} is too large to decode; `jackdaw consume --filter` has no limit"
+            ))),
+            (Some(Framed { id, .. }), Some(decoding)) => match decoding.read(id, data, header, read).await {
+                Ok(typed) => {
+                    *budget = budget.saturating_sub(typed.json.len());
+                    return census.decoded(part, typed);
+                }
+                Err(failure) => Some(failure),
+            },
         };
-        let json = result.map_err(|reason| self.undecoded.get_or_init(|| reason)).ok()?.ok()?;
-        *budget = budget.saturating_sub(json.len());
-        Some(json)
+        census.not_decoded(part, data, header, |id| {
+            failure.unwrap_or_else(|| {
+                Failure::Undecodable(format!(
+                    "its {name} has schema id {id}, and this console has no Schema Registry; start it with --schema-registry URL"
+                ))
+            })
+        })
     }
 
-    /// Calls `read` with the record's fields, unless a part that it `reads` is too large to parse. `json` has the key and the
-    /// value, where they were decoded.
-    fn with_fields<T>(
-        &self,
-        record: &Record<'_>,
-        json: &[Option<String>; 2],
-        reads: impl Fn(Root) -> bool,
-        read: impl FnOnce(&Fields<'_>) -> T,
-    ) -> Option<T> {
-        let [key, value] = [(&json[0], record.key), (&json[1], record.value)]
-            .map(|(json, data)| json.as_ref().map(String::as_bytes).or(data));
-        let header_bytes =
-            || record.headers().map(|it| HEADER_BYTES + it.key.len() + it.value.map_or(0, <[u8]>::len)).sum();
-        let size = |root| match root {
-            Root::Key => key.map_or(0, <[u8]>::len),
-            Root::Value => value.map_or(0, <[u8]>::len),
-            Root::Headers => header_bytes(),
-        };
-        if [Root::Key, Root::Value, Root::Headers].into_iter().any(|root| reads(root) && size(root) > MAX_DECODED_BYTES)
-        {
-            self.undecoded
-                .get_or_init(|| "a record is too large to parse; `jackdaw consume --filter` has no limit".to_owned());
-            return None;
-        }
-        let headers =
-            Vec::from_iter(record.headers().take_while(|_| reads(Root::Headers)).map(|it| (it.key, it.value)));
-        Some(read(&Fields::new(key, value, &headers)))
+    /// Reads a part for the key or the text of the search. Those are compared with the bytes if they are in hex.
+    async fn as_shown(&self, record: &Record<'_>, part: Part, budget: &mut usize) -> Reading {
+        if self.wanted.view == Encoding::Hex { Reading::Raw } else { self.read(record, part, AS_SHOWN, budget).await }
     }
+
+    /// Reads the parts that a filter or a column `reads`, by [`Root`].
+    async fn typed(&self, record: &Record<'_>, reads: [bool; 3], budget: &mut usize) -> [Reading; 2] {
+        let mut readings = [Reading::Raw, Reading::Raw];
+        for part in PARTS.into_iter().filter(|part| reads[*part as usize]) {
+            readings[part as usize] = self.read(record, part, Schema::decode_typed, budget).await;
+        }
+        readings
+    }
+
+    /// Whether the record matches as far as it could be decoded, and why that may be wrong.
+    async fn judge(&self, record: &Record<'_>, budget: &mut usize) -> (bool, Option<Doubt>) {
+        let Wanted { key, term, filter, view, .. } = &self.wanted;
+        let mut doubt = None;
+        if let Some(wanted) = key {
+            let reading = self.as_shown(record, Part::Key, budget).await;
+            if !record.key.is_some_and(|key| wanted.matches(key, json(&reading), *view)) {
+                let Some(reason) = reading.doubt().filter(|_| !wanted.has_schema_id()) else { return (false, None) };
+                doubt = Some(reason.clone());
+            }
+        }
+        if let Some(term) = term {
+            let reading = self.as_shown(record, Part::Value, budget).await;
+            if term.find_in_record(record, json(&reading), *view).is_none() {
+                let Some(reason) = reading.doubt() else { return (false, None) };
+                doubt = Some(reason.clone());
+            }
+        }
+        let Some(filter) = filter else { return (doubt.is_none(), doubt) };
+        let reads = ROOTS.map(|root| filter.reads(root));
+        let readings = self.typed(record, reads, budget).await;
+        let judged =
+            with_fields(record, &readings, reads, |fields| (filter.matches(fields), filter.doubt(fields).cloned()));
+        match judged {
+            Some((false, None)) => (false, None),
+            Some((is_match, of_filter)) => (is_match && doubt.is_none(), of_filter.or(doubt)),
+            None => {
+                let reason = "it is too large to parse; `jackdaw consume --filter` has no limit";
+                (false, Some(Doubt::certain(reason.to_owned())))
+            }
+        }
+    }
+}
+
+fn json(reading: &Reading) -> Option<&str> {
+    if let Reading::Decoded(typed) = reading { Some(&typed.json) } else { None }
+}
+
+fn is_parsable(data: &[u8]) -> bool {
+    let values = || data.iter().filter(|byte| matches!(byte, b',' | b'[' | b'{')).count();
+    data.len() <= MAX_DECODED_BYTES || data.len() <= MAX_PARSED_BYTES && values() <= MAX_PARSED_VALUES
+}
+
+/// Calls `read` with the record's fields, unless a part that it `reads` is too large to parse.
+fn with_fields<T>(
+    record: &Record<'_>,
+    readings: &[Reading; 2],
+    [reads_key, reads_value, reads_headers]: [bool; 3],
+    read: impl FnOnce(&Fields<'_>) -> T,
+) -> Option<T> {
+    let fits =
+        |reading, data: Option<&[u8]>| is_parsable(json(reading).map_or(data.unwrap_or_default(), str::as_bytes));
+    let header_bytes = record.headers().map(|it| HEADER_BYTES + it.key.len() + it.value.map_or(0, <[u8]>::len));
+    if reads_key && !fits(&readings[0], record.key)
+        || reads_value && !fits(&readings[1], record.value)
+        || reads_headers && header_bytes.sum::<usize>() > MAX_DECODED_BYTES
+    {
+        return None;
+    }
+    let headers = Vec::from_iter(record.headers().take_while(|_| reads_headers).map(|it| (it.key, it.value)));
+    Some(read(&Fields::new(record.key, record.value, &headers).with_readings(readings)))
 }
 
 impl Filter for Contents<'_> {
     fn matches<'a>(&'a self, record: &'a Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let Wanted { key, term, filter, view, .. } = &self.wanted;
-            let mut json = [None, None];
-            if key.is_some() || self.wanted.filter_reads(Root::Key) {
-                json[0] = self.decoded(record, Part::Key, budget).await;
+            let (is_match, doubt) = self.judge(record, budget).await;
+            if let Some(doubt) = &doubt {
+                self.reader.lock().await.census.count(doubt);
             }
-            if key
-                .as_ref()
-                .is_some_and(|wanted| !record.key.is_some_and(|key| wanted.matches(key, json[0].as_deref(), *view)))
-            {
-                return false;
-            }
-            if term.is_some() || self.wanted.filter_reads(Root::Value) {
-                json[1] = self.decoded(record, Part::Value, budget).await;
-            }
-            term.as_ref().is_none_or(|term| term.find_in_record(record, json[1].as_deref(), *view).is_some())
-                && filter.as_ref().is_none_or(|filter| {
-                    self.with_fields(record, &json, |root| filter.reads(root), |fields| filter.matches(fields))
-                        == Some(true)
-                })
+            is_match
         })
     }
 
     fn extract<'a>(&'a self, record: &'a Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, Extracts> {
         Box::pin(async move {
             let Wanted { term, filter, columns, view, .. } = &self.wanted;
-            let reads = |root| self.wanted.filter_reads(root) || columns.iter().any(|column| column.root == root);
-            let mut json = [None, None];
-            if reads(Root::Key) {
-                json[0] = self.decoded(record, Part::Key, budget).await;
+            let reads = ROOTS.map(|root| {
+                filter.as_ref().is_some_and(|filter| filter.reads(root))
+                    || columns.iter().any(|column| column.root == root)
+            });
+            let mut readings = self.typed(record, reads, budget).await;
+            for (reading, data) in readings.iter_mut().zip([record.key, record.value]) {
+                if let Some(number) =
+                    data.and_then(|data| payload::integer(data, *view)).filter(|_| json(reading).is_none())
+                {
+                    *reading = Reading::Decoded(number.into());
+                }
             }
-            if term.is_some() || reads(Root::Value) {
-                json[1] = self.decoded(record, Part::Value, budget).await;
-            }
-            let of_fields = self.with_fields(record, &json, reads, |fields| Extracts {
+            let of_fields = with_fields(record, &readings, reads, |fields| Extracts {
                 matches: filter.as_ref().map(|filter| filter.excerpts(fields)).unwrap_or_default(),
                 columns: columns.iter().map(|column| fields.text(column, MAX_COLUMN_BYTES)).collect(),
             });
             let mut extracts =
                 of_fields.unwrap_or_else(|| Extracts { matches: Vec::new(), columns: vec![None; columns.len()] });
-            extracts
-                .matches
-                .extend(term.as_ref().and_then(|term| term.find_in_record(record, json[1].as_deref(), *view)));
+            if let Some(term) = term {
+                let reading = self.as_shown(record, Part::Value, budget).await;
+                extracts.matches.extend(term.find_in_record(record, json(&reading), *view));
+            }
             extracts
         })
     }
+}
+
+/// The paths of the first `most` fields of a record, as a filter reads it. A truncated key or value has none.
+pub(crate) async fn paths(record: &records::Record, decoding: &mut Option<Decoding<'_>>, most: usize) -> Vec<String> {
+    let (mut data, mut readings) = ([None, None], [Reading::Raw, Reading::Raw]);
+    for part in PARTS {
+        let Some((Field { start, .. }, header)) = field_of(record, part).filter(|(it, _)| it.start.len() == it.size)
+        else {
+            continue;
+        };
+        data[part as usize] = Some(&start[..]).filter(|data| is_parsable(data));
+        if let (Some(Framed { id, .. }), Some(decoding)) = (Framed::parse(start, header), &mut *decoding) {
+            let typed = decoding.read(id, start, header, Schema::decode_typed).await.ok();
+            readings[part as usize] =
+                typed.filter(|it| is_parsable(it.json.as_bytes())).map_or(Reading::Raw, Reading::Decoded);
+        }
+    }
+    let headers = Vec::from_iter(record.headers.iter().map(|(name, _)| (&name.start[..], None)));
+    Fields::new(data[0], data[1], &headers).with_readings(&readings).paths(most)
 }

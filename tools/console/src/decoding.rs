@@ -5,16 +5,18 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use jackdaw_admin::records::{Field, Record};
-use jackdaw_client::registry::{Decoded, Decoder, Part, Registry};
+use jackdaw_client::filter::{Failure, MAX_IDS, is_likely_id};
+use jackdaw_client::registry::{Decoded, Decoder, Part, Read, Registry};
 use jackdaw_schemas::framing::{Framed, SchemaId};
+use jackdaw_schemas::{Format, Schema};
 
 use crate::payload::{self, Encoding, Payload};
 
 const CACHE_BYTES: usize = 8 << 20;
 /// How long a page waits for a schema that the user has not explicitly requested.
 pub(crate) const OPTIONAL_TIMEOUT: Duration = Duration::from_secs(3);
-/// Enough for the keys and values of a page. In other binary data, a search could find ids without end.
-const MAX_IDS: usize = 128;
+/// The most lookups in vain for ids that are probably other binary data, in which a search would find ids without end.
+const MAX_MISSES: usize = 16;
 
 pub(crate) struct Decoding<'a> {
     decoder: Decoder<'a>,
@@ -23,6 +25,8 @@ pub(crate) struct Decoding<'a> {
     max_bytes: usize,
     /// The ids so far, each with the error if the principal may not read its schema.
     requested: HashMap<SchemaId, Option<String>>,
+    /// How many of them are not likely, and have not decoded their first field.
+    misses: usize,
     /// The failure of the registry. No request follows it, because each would wait for the timeout.
     outage: Option<String>,
 }
@@ -34,6 +38,7 @@ impl Decoding<'_> {
             view,
             max_bytes,
             requested: HashMap::new(),
+            misses: 0,
             outage: None,
         }
     }
@@ -43,51 +48,87 @@ impl Decoding<'_> {
         self.view != Encoding::Schema
     }
 
-    /// A field without a schema id, such as a key in plain text, is shown as usual.
+    /// A field as the view shows it. One without a schema id, such as a key in plain text, is shown as usual.
     pub(crate) async fn payload(&mut self, record: &Record, part: Part) -> Payload {
-        let Some(field) = (if part == Part::Key { &record.key } else { &record.value }) else {
-            return Payload::new(None, Encoding::Auto);
-        };
-        if payload::integer(&field.start, self.view).is_some() {
-            return Payload::new(Some(field), self.view);
-        }
-        let header = record.headers.iter().rfind(|(name, _)| name.start == part.header().as_bytes());
-        let header = header.and_then(|(_, value)| Some(&value.as_ref()?.start[..]));
-        let failure = match Framed::parse(&field.start, header) {
-            None => None,
-            Some(_) if field.start.len() < field.size => Some("it is too large for this page".to_owned()),
-            Some(Framed { id, .. }) => {
-                // Decoding takes CPU time, during which the request's time limit could not expire.
-                tokio::task::yield_now().await;
-                match self.decode(id, &field.start, header).await {
-                    Ok(Ok(json)) => return Payload::decoded(&json, id, field.size, self.max_bytes),
-                    Ok(Err(_)) if self.is_optional() => None,
-                    Ok(Err(reason)) | Err(reason) => Some(reason),
+        let Some((field, header)) = field_of(record, part) else { return Payload::new(None, Encoding::Auto) };
+        let is_decoded = matches!(self.view, Encoding::Auto | Encoding::Integer | Encoding::Schema)
+            && payload::integer(&field.start, self.view).is_none();
+        let mut failure = None;
+        if let Some(Framed { id, .. }) = Framed::parse(&field.start, header).filter(|_| is_decoded) {
+            // Decoding takes CPU time, during which the request's time limit could not expire.
+            tokio::task::yield_now().await;
+            let with_name: Read<_> = |schema, message, payload| {
+                let name = schema.record_name(message).filter(|_| schema.format() == Format::Protobuf);
+                Ok((schema.decode(message, payload)?, name))
+            };
+            let is_expected = !self.is_optional() || is_likely_id(id, field.size, header.is_some());
+            failure = if field.start.len() < field.size {
+                is_expected.then(|| "it is too large for this page".to_owned())
+            } else {
+                match self.read(id, &field.start, header, with_name).await {
+                    Ok((json, message)) => {
+                        return Payload { message, ..Payload::decoded(&json, id, field.size, self.max_bytes) };
+                    }
+                    Err(Failure::Undecodable(reason)) => (!self.is_optional()).then_some(reason),
+                    Err(Failure::Unavailable(reason)) => is_expected.then_some(reason),
                 }
-            }
-        };
+            };
+        }
         let start = field.start[..field.start.len().min(self.max_bytes)].to_vec();
-        Payload { failure, ..Payload::new(Some(&Field { start, size: field.size }), Encoding::Auto) }
+        let view = if self.view == Encoding::Schema { Encoding::Auto } else { self.view };
+        Payload { failure, ..Payload::new(Some(&Field { start, size: field.size }), view) }
     }
 
     /// Decodes a complete field that has this id. The outer error is the reason why the id could not be looked up.
     pub(crate) async fn decode(&mut self, id: SchemaId, data: &[u8], header: Option<&[u8]>) -> Result<Decoded, String> {
-        if self.requested.len() >= MAX_IDS && !self.requested.contains_key(&id) {
-            return Err(format!("the records have more than {MAX_IDS} schema ids"));
+        match self.read(id, data, header, Schema::decode).await {
+            Ok(json) => Ok(Ok(json)),
+            Err(Failure::Undecodable(reason)) => Ok(Err(reason)),
+            Err(Failure::Unavailable(reason)) => Err(reason),
+        }
+    }
+
+    /// Decodes a complete field that has this id, in any view.
+    pub(crate) async fn read<T>(
+        &mut self,
+        id: SchemaId,
+        data: &[u8],
+        header: Option<&[u8]>,
+        read: Read<T>,
+    ) -> Result<T, Failure> {
+        let is_new = !self.requested.contains_key(&id);
+        let is_guess = is_new && !is_likely_id(id, data.len(), header.is_some());
+        if is_guess && (self.misses >= MAX_MISSES || self.requested.len() - self.misses >= MAX_IDS) {
+            return Err(Failure::Undecodable(format!(
+                "its first bytes, which would be schema {id}, are probably other data"
+            )));
+        }
+        if is_new && self.requested.len() - self.misses >= MAX_IDS {
+            return Err(Failure::Unavailable(format!("the records have more than {MAX_IDS} schema ids")));
         }
         let timeout = if self.is_optional() { OPTIONAL_TIMEOUT } else { Duration::MAX };
         let denial = self.requested.entry(id).or_default();
-        if let Some(reason) = self.outage.as_ref().or(denial.as_ref()) {
-            return Err(reason.clone());
-        }
-        let reason = match tokio::time::timeout(timeout, self.decoder.decode(data, header)).await {
-            Ok(Ok(decoded)) => return Ok(decoded),
-            Ok(Err(error)) if error.is_denied() => denial.insert(error.to_string()),
-            Ok(Err(error)) => self.outage.insert(error.to_string()),
-            Err(_) => self.outage.insert(no_response()),
+        let result = match self.outage.as_ref().or(denial.as_ref()) {
+            Some(reason) => Err(Failure::Unavailable(reason.clone())),
+            None => match tokio::time::timeout(timeout, self.decoder.read(data, header, read)).await {
+                Ok(Ok(decoded)) => decoded.map_err(Failure::Undecodable),
+                Ok(Err(error)) if error.is_denied() => {
+                    Err(Failure::Unavailable(denial.insert(error.to_string()).clone()))
+                }
+                Ok(Err(error)) => Err(Failure::Unavailable(self.outage.insert(error.to_string()).clone())),
+                Err(_) => Err(Failure::Unavailable(self.outage.insert(no_response()).clone())),
+            },
         };
-        Err(reason.clone())
+        self.misses += usize::from(is_guess && result.is_err());
+        result
     }
+}
+
+/// A key or value that is not null, and the header that can hold its schema id.
+pub(crate) fn field_of(record: &Record, part: Part) -> Option<(&Field, Option<&[u8]>)> {
+    let field = (if part == Part::Key { &record.key } else { &record.value }).as_ref()?;
+    let header = record.headers.iter().rfind(|(name, _)| name.start == part.header().as_bytes());
+    Some((field, header.and_then(|(_, value)| Some(&value.as_ref()?.start[..]))))
 }
 
 /// The reason after [`OPTIONAL_TIMEOUT`].

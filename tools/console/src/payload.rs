@@ -3,9 +3,10 @@
 use std::fmt::Write;
 
 use jackdaw_admin::records::Field;
+use jackdaw_client::binary;
+pub(crate) use jackdaw_client::binary::is_text;
 use jackdaw_client::human::indent_json;
 use jackdaw_schemas::framing::SchemaId;
-use jackdaw_terminal::record_data;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -54,6 +55,8 @@ pub(crate) struct Payload {
     pub(crate) shown: usize,
     /// The schema with which the field was decoded.
     pub(crate) schema: Option<SchemaId>,
+    /// The full name of its Protobuf message.
+    pub(crate) message: Option<String>,
     /// Why it could not be decoded.
     pub(crate) failure: Option<String>,
 }
@@ -86,6 +89,7 @@ impl Payload {
             size,
             shown: bytes.len(),
             schema: None,
+            message: None,
             failure: None,
         }
     }
@@ -95,7 +99,17 @@ impl Payload {
         let start = |bytes| &json[..json.floor_char_boundary(bytes)];
         let text = indent_json(start(max_bytes)) + if json.len() > max_bytes { "…" } else { "" };
         let (summary, schema) = (start(SUMMARY_BYTES).to_owned(), Some(schema));
-        Payload { is_null: false, encoding: "json", text, summary, size, shown: size, schema, failure: None }
+        Payload {
+            is_null: false,
+            encoding: "json",
+            text,
+            summary,
+            size,
+            shown: size,
+            schema,
+            message: None,
+            failure: None,
+        }
     }
 }
 
@@ -113,17 +127,7 @@ pub(crate) fn inline(field: &Field, wanted: Encoding) -> String {
 
 /// The number that a view shows for a complete field. Printable text stays text, so that a short key remains readable next to a count.
 pub(crate) fn integer(bytes: &[u8], view: Encoding) -> Option<String> {
-    let is_printable = || std::str::from_utf8(bytes).is_ok_and(|text| !text.contains(char::is_control));
-    if view != Encoding::Integer || is_printable() {
-        return None;
-    }
-    record_data::integer(bytes).ok().map(|number| number.to_string())
-}
-
-/// Whether bytes are UTF-8 without the control characters of binary formats. Truncation may split the last character.
-pub(crate) fn is_text(bytes: &[u8], is_truncated: bool) -> bool {
-    let is_utf8 = std::str::from_utf8(bytes).map_or_else(|error| is_truncated && error.error_len().is_none(), |_| true);
-    is_utf8 && !bytes.iter().any(|byte| *byte < b'\t')
+    binary::integer(bytes).filter(|_| view == Encoding::Integer).map(|number| number.to_string())
 }
 
 /// Invalid UTF-8 is written as `\xNN`.

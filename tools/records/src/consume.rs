@@ -2,10 +2,11 @@
 //!
 //! Tasks fetch from the leaders ([`fetcher`], [`leader`]). The [`session`] prints ([`sink`], [`mod@format`]), and in a consumer
 //! group it sends heartbeats, commits and rebalances ([`jackdaw_client::consumer`]). [`start`] determines the first offsets.
-//! A share group has its own loop ([`share`]). [`decode`] applies schemas.
+//! A share group has its own loop ([`share`]). [`decode`] applies schemas, and [`filtering`] selects records.
 
 mod decode;
 mod fetcher;
+mod filtering;
 mod format;
 mod leader;
 pub mod session;
@@ -29,6 +30,7 @@ use jackdaw_terminal::stop::Stop;
 use jackdaw_terminal::timestamp::{self, TimeArgument};
 
 use decode::DecodeArgs;
+use filtering::Filtering;
 use format::{JsonStyle, Printer};
 pub use format::{Message, print_json};
 use session::{Mode, OnOutage, PARTITION_MAX_BYTES, Plan};
@@ -82,7 +84,8 @@ pub struct ConsumeArgs {
     #[arg(short, long, allow_hyphen_values = true, conflicts_with_all = ["group", "share_group"])]
     key: Vec<String>,
     /// Print only the records whose fields match, such as 'value.total > 10 and headers.region = eu'. A field is key, value
-    /// or headers with a JSONPath; the operators are =, !=, <, >, <=, >=, contains and exists. With --decode, it reads the JSON
+    /// or headers with a JSONPath; the operators are =, !=, <, >, <=, >=, contains and exists. Records with a schema
+    /// need --decode; if some cannot be decoded, their number is reported, and the exit code is 1
     #[arg(long, value_name = "CONDITIONS", conflicts_with_all = ["group", "share_group"])]
     filter: Option<FieldFilter>,
     /// Exit after this many records
@@ -121,12 +124,21 @@ enum Isolation {
 pub fn run(args: ConsumeArgs) -> ExitCode {
     runtime::run(async {
         let mut undecodable = Tally::default();
-        execute(args, &mut undecodable).await?;
+        let mut filtering = args.filter.clone().map(Filtering::new);
+        let result = execute(args, &mut undecodable, filtering.as_mut()).await;
+        if let Some(filtering) = filtering {
+            filtering.finish(&mut undecodable);
+        }
+        result?;
         undecodable.finish()
     })
 }
 
-async fn execute(args: ConsumeArgs, undecodable: &mut Tally) -> Result<(), CliError> {
+async fn execute(
+    args: ConsumeArgs,
+    undecodable: &mut Tally,
+    filtering: Option<&mut Filtering>,
+) -> Result<(), CliError> {
     check_share_group_options(&args)?;
     for (option, time) in [("--timestamp", &args.timestamp), ("--end-timestamp", &args.end_timestamp)] {
         if let Some(ambiguity) = time.as_ref().and_then(|time| time.ambiguity.as_ref()) {
@@ -152,8 +164,7 @@ async fn execute(args: ConsumeArgs, undecodable: &mut Tally) -> Result<(), CliEr
         () = stop.asked() => return Ok(()),
     };
     let mut out = StandardOutput::new(printer(&args));
-    let sink =
-        Sink::new(&mut out, args.max_messages).with_filters(&args.key, args.filter.as_ref()).with_decoding(decoding);
+    let sink = Sink::new(&mut out, args.max_messages).with_filters(&args.key, filtering).with_decoding(decoding);
     if let Some(group) = &args.share_group
         && let Some((_, topic)) = topics.pop_first()
     {

@@ -1,19 +1,20 @@
 //! The syntax of filters and of lists of fields.
 //!
-//! The library parses and evaluates the paths. They have no expression, no union and one `..` at most, because a shared link could
+//! Paths have no expression, no union and one `..` at most, because a shared link could
 //! otherwise take time or memory that is exponential in its length.
 
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 use std::str::FromStr;
 
 use serde_json::Value;
-use serde_json_path::JsonPath;
 
-use super::{FieldFilter, FieldPath, Literal, Root, Test, number};
+use super::path::{Selector, Step};
+use super::{FieldFilter, FieldPath, Literal, Root, Test};
 
 pub(super) const ROOTS: [(&str, Root); 3] = [("value", Root::Value), ("key", Root::Key), ("headers", Root::Headers)];
 pub(super) const MAX_BYTES: usize = 1024;
-pub(super) const MAX_COLUMNS: usize = 8;
+/// The most fields in a list.
+pub const MAX_COLUMNS: usize = 8;
 /// No operator follows one with which it begins.
 const COMPARISONS: [(&str, &[Ordering]); 6] = [
     ("==", &[Equal]),
@@ -40,6 +41,10 @@ impl FromStr for FieldFilter {
         let mut parser = Parser::new(text)?;
         let mut conditions = vec![(parser.field()?, parser.test()?)];
         while !parser.is_at_end() {
+            if parser.peek_while(is_in_name).eq_ignore_ascii_case("or") || parser.rest.starts_with("||") {
+                return Err(parser
+                    .error("`or` is not supported: all conditions must hold; search for each alternative separately"));
+            }
             if !parser.keyword("and") {
                 return Err(parser.error("expected `and`; put a value that has spaces in quotes"));
             }
@@ -77,6 +82,25 @@ pub(super) fn member(name: &str) -> String {
         format!(".{name}")
     } else {
         format!("[{}]", Value::from(name))
+    }
+}
+
+/// Parses the text between brackets.
+fn selector(text: &str) -> Option<Selector> {
+    if text.starts_with(['"', '\'']) {
+        let mut parser = Parser { text, rest: text };
+        return parser.quoted().ok().filter(|_| parser.is_at_end()).map(Selector::Name);
+    }
+    let optional = |text: &str| if text.is_empty() { Some(None) } else { text.parse().ok().map(Some) };
+    let slice = |start, end, step| {
+        Some(Selector::Slice { start: optional(start)?, end: optional(end)?, step: optional(step)?.unwrap_or(1) })
+    };
+    match Vec::from_iter(text.split(':').map(str::trim))[..] {
+        ["*"] => Some(Selector::All),
+        [index] => index.parse().ok().map(Selector::Index),
+        [start, end] => slice(start, end, ""),
+        [start, end, step] => slice(start, end, step),
+        _ => None,
     }
 }
 
@@ -123,33 +147,32 @@ impl<'a> Parser<'a> {
         let named = ROOTS.into_iter().find(|(name, _)| self.keyword(name)).map(|(_, root)| root);
         let root = named.or_else(|| self.symbol("$").then_some(Root::Value));
         let root = root.ok_or_else(|| self.error("expected a field of key, value or headers, such as value.id"))?;
-        let (mut path, mut has_descended) = ("$".to_owned(), false);
+        let (mut path, mut has_descended) = (Vec::new(), false);
         while self.rest.starts_with(['.', '[']) {
             if self.rest.starts_with("..") && std::mem::replace(&mut has_descended, true) {
                 return Err(self.error("a field can have only one `..`"));
             }
             let descends = self.symbol("..");
             let has_dot = !descends && self.symbol(".");
-            path += if descends { ".." } else { "" };
-            path += &if !has_dot && self.rest.starts_with('[') { self.brackets()? } else { self.name()? };
+            let selector = if !has_dot && self.rest.starts_with('[') { self.brackets()? } else { self.name()? };
+            path.push(Step { descends, selector });
         }
-        let path = JsonPath::parse(&path).map_err(|error| self.error(error.message()))?;
         Ok(FieldPath { text: start[..start.len() - self.rest.len()].to_owned(), root, path })
     }
 
-    /// A name or `*` after a dot, as JSONPath with brackets.
-    fn name(&mut self) -> Result<String, SyntaxError> {
+    /// A name or `*` after a dot.
+    fn name(&mut self) -> Result<Selector, SyntaxError> {
         let name = self.peek_while(is_in_name);
         if !name.is_empty() && self.symbol(name) {
-            Ok(format!("[{}]", Value::from(name)))
+            Ok(Selector::Name(name.to_owned()))
         } else if self.symbol("*") {
-            Ok("[*]".to_owned())
+            Ok(Selector::All)
         } else {
             Err(self.error("expected a name; write one with other characters as [\"a name\"]"))
         }
     }
 
-    fn brackets(&mut self) -> Result<String, SyntaxError> {
+    fn brackets(&mut self) -> Result<Selector, SyntaxError> {
         let start = Parser { ..*self };
         while !self.symbol("]") {
             match self.rest.chars().next() {
@@ -161,10 +184,8 @@ impl<'a> Parser<'a> {
                 Some(other) => self.rest = &self.rest[other.len_utf8()..],
             }
         }
-        let step = &start.rest[..start.rest.len() - self.rest.len()];
-        let parsed = JsonPath::parse(&format!("${step}"));
-        parsed.map_err(|_| start.error("expected a quoted name, an index, a slice or `*` in the brackets"))?;
-        Ok(step.to_owned())
+        let inside = start.rest[1..start.rest.len() - self.rest.len() - 1].trim();
+        selector(inside).ok_or_else(|| start.error("expected a quoted name, an index, a slice or `*` in the brackets"))
     }
 
     /// A string in double quotes has JSON's escapes. In single quotes, a backslash only protects the next character.
@@ -208,10 +229,10 @@ impl<'a> Parser<'a> {
             return Err(self.error("expected a value"));
         }
         if self.rest.starts_with(['"', '\'']) {
-            return Ok(Literal { text: self.quoted()?, is_number: false });
+            return Ok(Literal::new(self.quoted()?, true));
         }
         let word = self.peek_while(|character| !character.is_whitespace());
         self.symbol(word);
-        Ok(Literal { text: word.to_owned(), is_number: number(word).is_some() })
+        Ok(Literal::new(word.to_owned(), false))
     }
 }

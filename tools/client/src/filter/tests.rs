@@ -52,7 +52,7 @@ fn an_error_has_its_position_in_characters() {
         ("value.größe 1", "13: expected ="),
         ("value.a =", "10: expected a value"),
         ("value.a = b c", "13: expected `and`"),
-        ("value.a = b or key = c", "13: expected `and`"),
+        ("value.a = b or key = c", "13: `or` is not supported"),
         ("value.a = 'b", "11: this quote"),
         ("value. = 1", "7: expected a name"),
         ("value[1 = 1", "6: this `[`"),

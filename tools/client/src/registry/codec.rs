@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jackdaw_schemas::framing::{self, FIRST_MESSAGE, Framed, KEY_HEADER, SchemaId, VALUE_HEADER};
 use jackdaw_schemas::{Error, Schema};
 
-use super::{Registry, RegistryError, Resolved};
+use super::{Registry, RegistryError, Resolved, Typed};
 
 /// What a cache entry costs beyond its schema.
 const ENTRY_BYTES: usize = 256;
@@ -15,6 +15,9 @@ const FAILURE_LIFETIME: Duration = Duration::from_secs(5);
 
 /// One line of JSON, or why the data cannot be decoded.
 pub type Decoded = Result<String, String>;
+
+/// Turns a payload into a result, given its schema and the path of its message, as [`Schema::decode`] does.
+pub type Read<T> = fn(&Schema, &[u32], &[u8]) -> Result<T, Error>;
 
 /// The part of a record that has a schema.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,12 +64,21 @@ impl Codec {
     /// Decodes a bare payload, or else one with any schema id. The bare form comes first, because Avro can begin with the
     /// same bytes as an id.
     pub fn decode(&self, data: &[u8], header: Option<&[u8]>) -> Decoded {
-        let bare = || self.schema.decode(&self.message, data).map_err(|error| error.to_string());
+        self.read(data, header, Schema::decode)
+    }
+
+    /// Like [`Codec::decode`], for a filter.
+    pub fn decode_typed(&self, data: &[u8], header: Option<&[u8]>) -> Result<Typed, String> {
+        self.read(data, header, Schema::decode_typed)
+    }
+
+    fn read<T>(&self, data: &[u8], header: Option<&[u8]>, read: Read<T>) -> Result<T, String> {
+        let bare = || read(&self.schema, &self.message, data).map_err(|error| error.to_string());
         let named = self.is_named.then_some(&self.message[..]);
         match Framed::parse(data, header) {
             None => bare(),
-            Some(framed) if header.is_some() => decode_framed(&self.schema, framed, named),
-            Some(framed) => bare().or_else(|_| decode_framed(&self.schema, framed, named)),
+            Some(framed) if header.is_some() => decode_framed(&self.schema, framed, named, read),
+            Some(framed) => bare().or_else(|_| decode_framed(&self.schema, framed, named, read)),
         }
     }
 }
@@ -90,10 +102,29 @@ impl<'a> Decoder<'a> {
 
     /// `header` is the value of the record's last [`Part::header`]. An error is the registry's, and not the record's.
     pub async fn decode(&mut self, data: &[u8], header: Option<&[u8]>) -> Result<Decoded, RegistryError> {
+        self.read(data, header, Schema::decode).await
+    }
+
+    /// Like [`Decoder::decode`], for a filter.
+    pub async fn decode_typed(
+        &mut self,
+        data: &[u8],
+        header: Option<&[u8]>,
+    ) -> Result<Result<Typed, String>, RegistryError> {
+        self.read(data, header, Schema::decode_typed).await
+    }
+
+    /// Like [`Decoder::decode`], with any result.
+    pub async fn read<T>(
+        &mut self,
+        data: &[u8],
+        header: Option<&[u8]>,
+        read: Read<T>,
+    ) -> Result<Result<T, String>, RegistryError> {
         let Some(framed) = Framed::parse(data, header) else { return Ok(Err("it has no schema id".to_owned())) };
         loop {
             let decoded = match self.cache.get(&framed.id) {
-                Some(Ok(schema)) => decode_framed(schema, framed, None),
+                Some(Ok(schema)) => decode_framed(schema, framed, None, read),
                 Some(Err((reason, since))) if since.elapsed() < FAILURE_LIFETIME => Err(reason.clone()),
                 _ => {
                     Box::pin(self.load(framed.id)).await?;
@@ -129,9 +160,8 @@ pub fn context_prefix(name: Option<&str>) -> String {
     name.map(|name| format!(":.{}:", name.trim_matches(':').trim_start_matches('.'))).unwrap_or_default()
 }
 
-fn decode_framed(schema: &Schema, framed: Framed<'_>, named: Option<&[u32]>) -> Decoded {
-    let decoded = framed
-        .payload(schema.format())
-        .and_then(|(message, payload)| schema.decode(named.unwrap_or(&message), payload));
+fn decode_framed<T>(schema: &Schema, framed: Framed<'_>, named: Option<&[u32]>, read: Read<T>) -> Result<T, String> {
+    let decoded =
+        framed.payload(schema.format()).and_then(|(message, payload)| read(schema, named.unwrap_or(&message), payload));
     decoded.map_err(|error| error.to_string())
 }

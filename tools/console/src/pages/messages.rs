@@ -12,14 +12,13 @@ use axum::response::IntoResponse;
 use bytes::Bytes;
 use jackdaw_admin::records::{self, Extracts, Field, Filter, MAX_PARTITIONS, Page, Positions, Record, Scan};
 use jackdaw_client::consumer::start::{self, Start};
-use jackdaw_client::filter::Fields;
 use jackdaw_client::registry::Part;
 use jackdaw_terminal::timestamp;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::topics::Heading;
-use crate::contents::{Contents, Wanted};
+use crate::contents::{self, Contents, Wanted};
 use crate::decoding::Decoding;
 use crate::payload::{self, Encoding, Payload};
 use crate::show::{Number, Text};
@@ -166,12 +165,6 @@ impl Shown {
     fn fields(&self) -> [(&'static str, &Payload); 2] {
         [("Key", &self.key), ("Value", &self.value)]
     }
-
-    /// The paths of the fields that are shown. Truncated JSON has none.
-    fn paths(&self) -> Vec<String> {
-        let headers = Vec::from_iter(self.headers.iter().map(|(name, _)| (name.as_bytes(), None)));
-        Fields::new(Some(self.key.text.as_bytes()), Some(self.value.text.as_bytes()), &headers).paths(SUGGESTED_COLUMNS)
-    }
 }
 
 /// The path of a record's page.
@@ -239,8 +232,7 @@ fn bytes_to_read(decoding: Option<&Decoding<'_>>, shown: usize) -> usize {
 }
 
 pub(super) fn decoding(visit: &Visit, view: Encoding, shown: usize) -> Result<Option<Decoding<'_>>, Problem> {
-    let decodes =
-        view == Encoding::Schema || matches!(view, Encoding::Auto | Encoding::Integer) && visit.has_registry();
+    let decodes = view == Encoding::Schema || visit.has_registry();
     decodes.then(|| Ok(Decoding::new(visit.registry()?, view, shown))).transpose()
 }
 
@@ -321,7 +313,10 @@ pub(super) async fn browse(
         let link = visit.link_with("columns", &[&columns[..], std::slice::from_ref(&path)].concat().join(", "));
         (path, link)
     };
-    let paths = records.first().map(Shown::paths).unwrap_or_default();
+    let paths = match page.records.first() {
+        Some(first) => contents::paths(first, &mut decoding, SUGGESTED_COLUMNS).await,
+        None => Vec::new(),
+    };
     let browser = Browser {
         suggestions: paths.into_iter().filter(|path| !columns.contains(path)).map(suggest).collect(),
         export: format!(

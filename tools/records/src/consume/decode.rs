@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry, RegistryError, context_prefix};
+use jackdaw_client::registry::{Codec, Decoded, Decoder, Part, Registry, RegistryError, Typed, context_prefix};
 use jackdaw_terminal::output::{CliError, Tally};
 use jackdaw_terminal::record_data::{integer, is_same_key};
 use jackdaw_terminal::registry::{ClientConfig, RegistryArgs};
@@ -127,57 +127,101 @@ pub(super) struct Decoding<'a> {
 }
 
 /// The key and the value of a record; `None` if one is null or not to be decoded.
-pub(super) struct DecodedRecord([Option<Decoded>; 2]);
+#[derive(Default)]
+pub(super) struct DecodedRecord {
+    pub(super) key: Option<Decoded>,
+    pub(super) value: Option<Decoded>,
+}
 
-impl Decoding<'_> {
-    /// `None` if the record has none of the `keys`. It fails if the registry does, because a later run could decode the
+impl<'a> Decoding<'a> {
+    /// Decodes a part for the output, and reports a failure. It fails if the registry does, because a later run could decode the
     /// record.
-    pub(super) async fn decode(
-        &mut self,
-        message: &Message<'_>,
-        keys: &[String],
-    ) -> Result<Option<DecodedRecord>, CliError> {
-        let key = self.part(message, Part::Key).await?;
-        let matches = |wanted: &String| match &key {
-            Some(Ok(json)) => is_same_key(json, wanted),
-            _ => message.key == Some(wanted.as_bytes()),
-        };
-        if !keys.is_empty() && !keys.iter().any(matches) {
-            return Ok(None);
-        }
-        Ok(Some(DecodedRecord([key, self.part(message, Part::Value).await?])))
-    }
-
-    async fn part(&mut self, message: &Message<'_>, part: Part) -> Result<Option<Decoded>, CliError> {
-        let selected = if part == Part::Key { (&mut self.key, message.key) } else { (&mut self.value, message.value) };
-        let (Some(source), Some(data)) = selected else { return Ok(None) };
-        let header = message.headers.iter().rfind(|(name, _)| *name == part.header().as_bytes()).and_then(|it| it.1);
-        let place = || format!("{}[{}] at offset {}", message.topic, message.partition, message.offset);
+    pub(super) async fn printed(&mut self, message: &Message<'_>, part: Part) -> Result<Option<Decoded>, CliError> {
+        let (has_failed, is_share_group) = (self.registry_error.is_some(), self.is_share_group);
+        let (Some(source), Some(data)) = (self.source(part), message.data(part)) else { return Ok(None) };
+        let header = message.schema_header(part);
         let decoded = match source {
             Source::Integer => integer(data).map(|number| number.to_string()),
             Source::File(codec) => codec.decode(data, header),
-            Source::Registry(_) if self.registry_error.is_some() => Err("the Schema Registry has failed".to_owned()),
+            Source::Registry(_) if has_failed => Err("the Schema Registry has failed".to_owned()),
             Source::Registry(decoder) => match decoder.decode(data, header).await {
                 Ok(decoded) => decoded,
-                Err(error) if self.is_share_group => Err(self.registry_error.insert(error).to_string()),
-                Err(error) => return Err(CliError::Failed(format!("stopped in {}: {error}", place()))),
+                Err(error) if is_share_group => Err(self.registry_error.insert(error).to_string()),
+                Err(error) => return Err(stopped(message, &error)),
             },
         };
         if let Err(reason) = &decoded {
-            if part == Part::Key && self.is_key_optional && self.registry_error.is_none() {
+            if !self.is_required(part) {
                 return Ok(None);
             }
-            self.failures.failed(&format_args!("cannot decode the {} in {}: {reason}", part.name(), place()));
+            self.report(message, part, reason);
         }
         Ok(Some(decoded))
+    }
+
+    /// Decodes a part for a filter, which no share group has. It reports nothing.
+    pub(super) async fn typed(
+        &mut self,
+        message: &Message<'_>,
+        part: Part,
+    ) -> Result<Option<Result<Typed, String>>, CliError> {
+        let (Some(source), Some(data)) = (self.source(part), message.data(part)) else { return Ok(None) };
+        let header = message.schema_header(part);
+        Ok(Some(match source {
+            Source::Integer => integer(data).map(|number| number.to_string().into()),
+            Source::File(codec) => codec.decode_typed(data, header),
+            Source::Registry(decoder) => {
+                decoder.decode_typed(data, header).await.map_err(|error| stopped(message, &error))?
+            }
+        }))
+    }
+
+    /// Whether it is a failure if the part cannot be decoded.
+    pub(super) fn is_required(&self, part: Part) -> bool {
+        part == Part::Value || !self.is_key_optional || self.registry_error.is_some()
+    }
+
+    pub(super) fn report(&mut self, message: &Message<'_>, part: Part, reason: &str) {
+        self.failures.failed(&format_args!("cannot decode the {} in {}: {reason}", part.name(), message.place()));
+    }
+
+    fn source(&mut self, part: Part) -> Option<&mut Source<'a>> {
+        if part == Part::Key { self.key.as_mut() } else { self.value.as_mut() }
+    }
+}
+
+fn stopped(message: &Message<'_>, error: &RegistryError) -> CliError {
+    CliError::Failed(format!("stopped in {}: {error}", message.place()))
+}
+
+impl<'a> Message<'a> {
+    pub(super) fn data(&self, part: Part) -> Option<&'a [u8]> {
+        if part == Part::Key { self.key } else { self.value }
+    }
+
+    pub(super) fn schema_header(&self, part: Part) -> Option<&'a [u8]> {
+        self.headers.iter().rfind(|(name, _)| *name == part.header().as_bytes())?.1
+    }
+
+    pub(super) fn place(&self) -> String {
+        format!("{}[{}] at offset {}", self.topic, self.partition, self.offset)
     }
 }
 
 impl DecodedRecord {
+    /// Whether the record has one of the `keys`, or any key is wanted.
+    pub(super) fn has_one_of(&self, keys: &[String], message: &Message<'_>) -> bool {
+        let matches = |wanted: &String| match &self.key {
+            Some(Ok(json)) => is_same_key(json, wanted),
+            _ => message.key == Some(wanted.as_bytes()),
+        };
+        keys.is_empty() || keys.iter().any(matches)
+    }
+
     /// The message with JSON in place of what was decoded.
     pub(super) fn apply<'a>(&'a self, mut message: Message<'a>) -> Message<'a> {
         let fields = [&mut message.key, &mut message.value].into_iter().zip(&mut message.contents);
-        for ((data, content), decoded) in fields.zip(&self.0) {
+        for ((data, content), decoded) in fields.zip([&self.key, &self.value]) {
             match decoded {
                 Some(Ok(json)) => (*data, *content) = (Some(json.as_bytes()), Content::Decoded),
                 Some(Err(_)) => *content = Content::Undecodable,

@@ -3,11 +3,12 @@
 use std::io::{self, BufWriter, IsTerminal, Stdout, Write};
 use std::time::Duration;
 
-use jackdaw_client::filter::{FieldFilter, Fields};
+use jackdaw_client::registry::Part;
 use jackdaw_protocol::records::{Batch, records};
 use jackdaw_terminal::output::{self, CliError};
 
-use super::decode::Decoding;
+use super::decode::{DecodedRecord, Decoding};
+use super::filtering::Filtering;
 use super::format::{Message, Printer};
 
 /// The decompressed size limit of one batch.
@@ -86,7 +87,7 @@ pub struct Sink<'a> {
     destination: &'a mut dyn Destination,
     /// If not empty, records with other keys are skipped.
     keys: &'a [String],
-    filter: Option<&'a FieldFilter>,
+    filter: Option<&'a mut Filtering>,
     decoding: Option<Decoding<'a>>,
     /// The number of records still to print, if there is a limit.
     pub(crate) left: Option<u64>,
@@ -97,7 +98,7 @@ impl<'a> Sink<'a> {
         Sink { destination, keys: &[], filter: None, decoding: None, left: limit }
     }
 
-    pub(super) fn with_filters(self, keys: &'a [String], filter: Option<&'a FieldFilter>) -> Sink<'a> {
+    pub(super) fn with_filters(self, keys: &'a [String], filter: Option<&'a mut Filtering>) -> Sink<'a> {
         Sink { keys, filter, ..self }
     }
 
@@ -167,21 +168,22 @@ impl<'a> Sink<'a> {
                 headers: record.headers().map(|header| (header.key, header.value)).collect(),
                 contents: Default::default(),
             };
-            let json;
-            let message = if let Some(decoding) = &mut self.decoding {
-                let Some(decoded) = decoding.decode(&message, self.keys).await? else { continue };
-                json = decoded;
-                json.apply(message)
-            } else {
-                message
-            };
-            if self
-                .filter
-                .is_some_and(|filter| !filter.matches(&Fields::new(message.key, message.value, &message.headers)))
+            let mut json = DecodedRecord::default();
+            if let Some(decoding) = &mut self.decoding {
+                json.key = decoding.printed(&message, Part::Key).await?;
+                if !json.has_one_of(self.keys, &message) {
+                    continue;
+                }
+            }
+            if let Some(filter) = &mut self.filter
+                && !filter.matches(&message, self.decoding.as_mut()).await?
             {
                 continue;
             }
-            self.destination.write(&message)?;
+            if let Some(decoding) = &mut self.decoding {
+                json.value = decoding.printed(&message, Part::Value).await?;
+            }
+            self.destination.write(&json.apply(message))?;
             self.left = self.left.map(|left| left - 1);
             on_printed(offset);
         }

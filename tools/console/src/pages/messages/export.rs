@@ -57,7 +57,7 @@ impl Export {
             Scan { start, resume, after: None, filter: Some(&contents as &dyn Filter), limit: self.limit, ..scan };
         let page = read(&self.visit, &self.topic, &scan).await?;
         let is_too_wide = scan.partition.is_none() && page.partitions > MAX_PARTITIONS;
-        let omission = (page.errors.first().cloned().or(contents.finish().1))
+        let omission = (page.errors.first().cloned().or(contents.finish().1.map(|it| it.to_string())))
             .or(is_too_wide.then(|| format!("the topic has over {MAX_PARTITIONS} partitions; enter one")))
             .or(page.records.iter().any(is_truncated).then(|| "the headers of a record are too large".to_owned()));
         if let Some(reason) = omission {
