@@ -67,8 +67,10 @@ pub fn problems(status: &Status) -> Vec<Problem> {
         (ProblemKind::UnderMinIsr, "under min.insync.replicas"),
         (ProblemKind::UnderReplicated, "under-replicated"),
     ] {
-        let affected = status.troubled.iter().filter(|it| is_affected(kind, it));
-        let names: Vec<String> = affected.map(|it| format!("{}[{}]", it.topic, it.partition)).collect();
+        let mut affected = Vec::from_iter(status.troubled.iter().filter(|it| is_affected(kind, it)));
+        // The users' topics are the better examples.
+        affected.sort_by_key(|it| it.topic.starts_with("__"));
+        let names: Vec<String> = affected.iter().map(|it| format!("{}[{}]", it.topic, it.partition)).collect();
         match names.len() {
             0 => {}
             1 => add(kind, None, format!("1 partition is {state}: {}", examples(&names))),
@@ -151,13 +153,11 @@ fn node_problem(node: &Node) -> Option<(ProblemKind, String)> {
 }
 
 fn is_affected(kind: ProblemKind, it: &Troubled) -> bool {
-    let lacks_replica = it.replicas.iter().any(|id| !it.in_sync.contains(id) && !it.adding.contains(id));
+    let is_under_replicated = it.replicas().is_under_replicated();
     match kind {
         ProblemKind::OfflinePartitions => it.leader < 0,
-        ProblemKind::UnderMinIsr => {
-            it.leader >= 0 && lacks_replica && it.min_in_sync.is_some_and(|min| it.in_sync.len() < min)
-        }
-        _ => it.leader >= 0 && lacks_replica,
+        ProblemKind::UnderMinIsr => is_under_replicated && it.min_in_sync.is_some_and(|min| it.in_sync.len() < min),
+        _ => is_under_replicated,
     }
 }
 

@@ -31,6 +31,7 @@
 //! - Requests are batched for each broker and sent concurrently. A broker that times out is skipped for the rest of the
 //!   call, and the result lists what is unknown and why (`survey.rs`). Requests for the controller have their own
 //!   connections, because without one they stay in flight.
+//! - A total of parts, some of which may be unknown, is a `Figure`: exact, a bound, stale or unknown (`figure.rs`).
 //! - Lag in seconds is a bisection with ListOffsets for all groups at once, so it reads no records
 //!   (`groups/age.rs`).
 //! - Clients choose ids and assignments. No id is copied in full for each partition, and a group that exceeds a limit
@@ -49,6 +50,7 @@ pub mod deleted_topics;
 pub mod disks;
 pub mod doctor;
 pub mod elections;
+pub mod figure;
 pub mod groups;
 pub mod health;
 pub mod liveness;
@@ -59,6 +61,7 @@ mod offsets;
 pub mod quorum;
 pub mod rates;
 pub mod records;
+pub mod replicas;
 pub mod retention;
 pub mod schemas;
 pub mod settings;

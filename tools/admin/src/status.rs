@@ -11,6 +11,7 @@ use crate::members::{self, Members};
 use crate::nodes::{self, NodeStats};
 use crate::offsets::Topics;
 use crate::quorum::{self, Quorum};
+use crate::replicas::{Adding, Replicas};
 use crate::survey::{Cause, Survey, TIMEOUT, Unknown};
 use crate::{elections, liveness, settings};
 
@@ -32,6 +33,7 @@ pub struct Status {
     pub topics: usize,
     pub partitions: usize,
     pub without_leader: usize,
+    /// By [`Replicas::is_under_replicated`].
     pub under_replicated: usize,
     pub not_led_by_preferred: usize,
     /// The number of partitions that are being reassigned, which only the controller knows.
@@ -48,6 +50,11 @@ pub struct Status {
 }
 
 impl Status {
+    /// Whether leaders, ISRs and the states of brokers are only the last known ones, because no controller updates them.
+    pub fn is_stale(&self) -> bool {
+        self.controller < 0
+    }
+
     /// Why the quorum and the reassignments are unknown, if they are.
     pub(crate) fn controller_unknown(&self) -> Option<Unknown> {
         self.controller_error.as_ref().map(|error| Unknown::new("the state of the controller", error))
@@ -71,8 +78,11 @@ pub struct Node {
     pub heard_ms_ago: Option<i64>,
     pub leading: usize,
     pub replicas: usize,
-    /// The number of its replicas that are not in the ISR.
+    /// The number of its replicas that are not in the ISR, without those that a reassignment is adding.
     pub out_of_sync: usize,
+    /// The number of its replicas that a reassignment is adding.
+    #[serde(skip)]
+    pub adding: usize,
     pub directory_id: Option<String>,
     /// Only a Jackdaw broker reports its version.
     pub version: Option<String>,
@@ -120,6 +130,12 @@ pub struct Troubled {
     pub adding: Vec<i32>,
 }
 
+impl Troubled {
+    pub(crate) fn replicas(&self) -> Replicas<'_> {
+        Replicas { leader: self.leader, assigned: &self.replicas, in_sync: &self.in_sync, adding: &self.adding }
+    }
+}
+
 /// The state of the cluster.
 pub async fn status(client: &Client) -> Result<Status, ClientError> {
     Ok(gather(&Survey::new(client), TIMEOUT).await?.0)
@@ -148,10 +164,10 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
         nodes::describe(survey, &active, false),
         settings::of_topics(survey, &troubled, &[MIN_ISR]),
     );
-    let mut adding = Adding::new();
+    let mut adding = Adding::default();
     match controller {
         Ok((quorum, found, overview)) => {
-            (status.quorum, status.moving, adding) = (quorum, Some(found.len()), found);
+            (status.quorum, status.moving, adding) = (quorum, Some(found.partitions()), found);
             if let Some(overview) = overview {
                 add_elections(&mut status, &overview, &topics);
             }
@@ -165,10 +181,11 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
     }
     for it in &mut status.troubled {
         it.min_in_sync = configs.get(&it.topic).and_then(|values| usize::try_from(values.number(MIN_ISR)?).ok());
-        it.adding = adding.remove(&(it.topic.clone(), it.partition)).unwrap_or_default();
+        it.adding = adding.of(&it.topic, it.partition).to_vec();
     }
+    status.under_replicated = status.troubled.iter().filter(|it| it.replicas().is_under_replicated()).count();
     status.drill = stats.values().any(|it| it.is_drill);
-    status.nodes = nodes(&members, status.quorum.as_ref(), &topics);
+    status.nodes = nodes(&members, status.quorum.as_ref(), &topics, &adding);
     for node in &mut status.nodes {
         node.silent = silent.get(&node.id).map(ToString::to_string);
         node.disks = disks.remove(&node.id);
@@ -207,20 +224,10 @@ fn add_elections(status: &mut Status, overview: &elections::Overview, topics: &T
     }
 }
 
-/// The partitions that are being reassigned, and the replicas that they gain.
-type Adding = BTreeMap<(String, i32), Vec<i32>>;
-
 async fn of_controller(client: &Client) -> Result<(Option<Quorum>, Adding, Option<elections::Overview>), ClientError> {
     let quorum = quorum::describe_if_any(client).await?;
-    let mut adding = Adding::new();
     let (reassignments, overview) = elections::with_reassignments(client, None).await?;
-    for topic in reassignments.topics {
-        for partition in &topic.partitions {
-            let replicas = partition.adding_replicas.iter().map(|id| id.0).collect();
-            adding.insert((topic.name.to_string(), partition.partition_index), replicas);
-        }
-    }
-    Ok((quorum, adding, overview))
+    Ok((quorum, Adding::new(&reassignments), overview))
 }
 
 /// The part of the status that follows from the metadata.
@@ -237,7 +244,6 @@ fn count(members: &Members, topics: &Topics) -> Status {
         for (&index, partition) in &topic.partitions {
             status.partitions += 1;
             status.without_leader += usize::from(partition.leader < 0);
-            status.under_replicated += usize::from(partition.in_sync.len() < partition.replicas.len());
             status.not_led_by_preferred += usize::from(partition.replicas.first() != Some(&partition.leader));
             if is_troubled(partition) {
                 status.troubled.push(troubled(&topic.name, index, partition));
@@ -262,7 +268,7 @@ fn troubled(topic: &str, index: i32, partition: &Partition) -> Troubled {
     }
 }
 
-fn nodes(members: &Members, quorum: Option<&Quorum>, topics: &Topics) -> Vec<Node> {
+fn nodes(members: &Members, quorum: Option<&Quorum>, topics: &Topics, adding: &Adding) -> Vec<Node> {
     let mut nodes: BTreeMap<i32, Node> = BTreeMap::new();
     for broker in &members.brokers {
         let node = nodes.entry(broker.id).or_default();
@@ -277,12 +283,13 @@ fn nodes(members: &Members, quorum: Option<&Quorum>, topics: &Topics) -> Vec<Nod
         node.heard_ms_ago = member.heard_ms_ago;
         node.directory_id = Some(member.directory_id.clone());
     }
-    for partition in topics.values().flat_map(|topic| topic.partitions.values()) {
-        for id in &partition.replicas {
+    for replicas in topics.values().flat_map(|topic| adding.replicas(topic)) {
+        for id in replicas.assigned {
             let Some(node) = nodes.get_mut(id) else { continue };
             node.replicas += 1;
-            node.leading += usize::from(partition.leader == *id);
-            node.out_of_sync += usize::from(!partition.in_sync.contains(id));
+            node.leading += usize::from(replicas.leader == *id);
+            node.out_of_sync += usize::from(replicas.out_of_sync().any(|other| other == *id));
+            node.adding += usize::from(replicas.adding.contains(id));
         }
     }
     nodes.into_iter().map(|(id, node)| Node { id, ..node }).collect()

@@ -1,7 +1,10 @@
 //! How templates show numbers and names. A number that is not known is a dash, never zero.
 
+mod figure;
+
 use std::fmt::Write;
 
+use jackdaw_admin::figure::Figure;
 use jackdaw_client::escape::abbreviate;
 use jackdaw_client::human;
 use jackdaw_security::text::{escape, needs_escape};
@@ -9,23 +12,33 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 const UNKNOWN: &str = "–";
 
-/// A number, or an optional one.
+/// A number, an optional one, or a [`Figure`].
 pub(crate) trait Number {
-    fn number(&self) -> Option<f64>;
+    fn to_figure(&self) -> Figure<f64>;
+
+    /// The number that is shown.
+    fn number(&self) -> Option<f64> {
+        self.to_figure().value()
+    }
+
+    /// For a template: `{{ lag.figure("lag").grouped() }}`.
+    fn figure(&self, name: &'static str) -> figure::Named {
+        figure::Named { name, figure: self.to_figure() }
+    }
 
     /// `1,234,567`.
     fn grouped(&self) -> String {
-        shown(self.number(), |number| with_separators(number.round() as i64))
+        figure::text(self.to_figure(), |number| with_separators(number.round() as i64))
     }
 
     /// An offset or an id, as it is typed.
     fn plain(&self) -> String {
-        shown(self.number(), |number| format!("{number:.0}"))
+        figure::text(self.to_figure(), |number| format!("{number:.0}"))
     }
 
     /// A rate: `0.4`, `1,234`.
     fn rate(&self) -> String {
-        shown(self.number(), |rate| match rate {
+        figure::text(self.to_figure(), |rate| match rate {
             0.05..9.95 => format!("{rate:.1}"),
             _ => with_separators(rate.round() as i64),
         })
@@ -33,26 +46,32 @@ pub(crate) trait Number {
 
     /// Bytes: `1.2 GiB`.
     fn size(&self) -> String {
-        shown(self.number(), size)
+        figure::text(self.to_figure(), size)
     }
 
     /// Bytes per second.
     fn throughput(&self) -> String {
-        shown(self.number(), |rate| format!("{}/s", size(rate)))
+        figure::text(self.to_figure(), |rate| format!("{}/s", size(rate)))
     }
 
     /// Milliseconds: `1h 30m`.
     fn duration(&self) -> String {
-        shown(self.number(), |ms| if ms < 1.0 { "0s".to_owned() } else { human::duration(ms as i64) })
+        figure::text(self.to_figure(), |ms| if ms < 1.0 { "0s".to_owned() } else { human::duration(ms as i64) })
     }
 
     /// Seconds, shown like [`Number::duration`].
     fn seconds(&self) -> String {
-        self.number().map(|seconds| seconds * 1000.0).duration()
+        self.to_figure().map(|seconds| seconds * 1000.0).duration()
     }
 
-    /// Milliseconds since 1970, in UTC: `2026-01-31 12:00:00.000`.
+    /// Milliseconds since 1970: `2026-01-31 12:00:00.000 UTC`.
     fn time(&self) -> String {
+        let time = self.time_without_zone();
+        if time.contains(':') { format!("{time} UTC") } else { time }
+    }
+
+    /// Like [`Number::time`], for a column whose heading names the zone.
+    fn time_without_zone(&self) -> String {
         let time = self.number().filter(|ms| *ms >= 0.0).map(|ms| (ms, jiff::Timestamp::from_millisecond(ms as i64)));
         match time {
             Some((_, Ok(time))) => time.strftime("%Y-%m-%d %H:%M:%S%.3f").to_string(),
@@ -70,8 +89,8 @@ pub(crate) trait Number {
 macro_rules! numbers {
     ($($kind:ty),*) => {$(
         impl Number for $kind {
-            fn number(&self) -> Option<f64> {
-                Some(*self as f64)
+            fn to_figure(&self) -> Figure<f64> {
+                Figure::Exact(*self as f64)
             }
         }
     )*};
@@ -79,13 +98,15 @@ macro_rules! numbers {
 numbers!(i32, i64, u64, usize, f64);
 
 impl<T: Number> Number for Option<T> {
-    fn number(&self) -> Option<f64> {
-        self.as_ref()?.number()
+    fn to_figure(&self) -> Figure<f64> {
+        self.as_ref().map_or(Figure::Unknown, T::to_figure)
     }
 }
 
-fn shown(number: Option<f64>, format: impl Fn(f64) -> String) -> String {
-    number.map_or_else(|| UNKNOWN.to_owned(), format)
+impl<T: Number + Copy + Default + PartialOrd> Number for Figure<T> {
+    fn to_figure(&self) -> Figure<f64> {
+        self.map(|value| value.number().unwrap_or_default())
+    }
 }
 
 fn with_separators(number: i64) -> String {
