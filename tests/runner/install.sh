@@ -37,7 +37,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     extended)
       wanted+=(shellcheck)
       cargo clippy --version &>/dev/null || rustup component add clippy || cannot "clippy is missing. Add it to the Rust toolchain." ;;&
-    extended | soak | *chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
+    extended | soak | scenarios | *chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
   esac
   if [[ $1 == extended || $1 == cargo || " ${*:2} " == *" cluster "* ]]; then wanted+=(prometheus); fi
   if [[ $1 == soak || " ${*:2} " == *" availability "* ]]; then wanted+=(rsync mkfs.ext4 unshare); fi

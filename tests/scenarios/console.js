@@ -9,8 +9,8 @@ const [part, directory] = process.argv.slice(2);
 async function main() {
   const steps = require(`./console-pages/${part}.js`);
   const cluster = createCluster(directory);
-  const [ui] = await Promise.all([launchBrowser(part, cluster), steps.ownCluster || cluster.startNodes()]);
-  if (!steps.ownCluster) await ui.openConsole().then(ui.signIn);
+  const [ui] = await Promise.all([launchBrowser(part, cluster), cluster.startNodes()]);
+  await ui.openConsole().then(ui.signIn);
   await steps(ui, cluster);
   await ui.close();
 }

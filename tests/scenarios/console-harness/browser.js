@@ -2,11 +2,14 @@
 "use strict";
 const assert = require("node:assert/strict");
 const { chromium } = require("playwright-core");
+const { findFaults } = require("./readability");
+const { recordVisit } = require("./routes");
 
 const { CHROMIUM, CONSOLE_SCREENSHOTS } = process.env;
 const TOKEN = "the-token-of-this-test";
 const WINDOW = { width: 1280, height: 800 };
-const WIDTHS = [360, 1024, 1920];
+// At 900 px, the side bar leaves the least space for the page.
+const WIDTHS = [360, 900, 1024, 1920, WINDOW.width];
 /** Text that sets `window.injected` if a page treats it as markup. */
 const MARKUP = `<script>window.injected = true</script><img src="/injected" onerror="window.injected = true">`;
 /** A name that breaks links unless it is escaped. */
@@ -18,6 +21,7 @@ async function launchBrowser(part, cluster) {
   const browser = await chromium.launch({ executablePath: CHROMIUM, chromiumSandbox, args: ["--disable-gpu", "--disable-quic"] });
   // What the browser has logged. A step that expects an error, such as status 400, removes it.
   const errors = [];
+  let isErrorPage = false;
 
   /** Starts a console with further arguments and variables, and makes `ui.page` a new browser profile for it. */
   async function openConsole({ args = [], env = {}, pageOptions = {} } = {}) {
@@ -28,6 +32,16 @@ async function launchBrowser(part, cluster) {
     page.on("console", (message) => ["error", "warning"].includes(message.type()) && errors.push(message.text()));
     page.on("pageerror", (error) => errors.push(error.stack));
     page.on("request", (request) => request.url().startsWith(`${origin}/`) || errors.push(`a request to ${request.url()}`));
+    // A page counts as visited once it is checked. Other responses have no layout.
+    page.on("response", (response) => {
+      const request = response.request();
+      if (response.headers()["content-type"]?.startsWith("text/html")) {
+        if (request.isNavigationRequest()) isErrorPage = !response.ok();
+      } else if (response.ok() || request.method() === "POST") {
+        recordVisit(request.method(), response.url());
+      }
+    });
+    page.on("download", (download) => recordVisit("GET", download.url()));
     Object.assign(ui, { page, origin });
   }
 
@@ -35,6 +49,13 @@ async function launchBrowser(part, cluster) {
     await ui.page.goto("/sign-in");
     await ui.page.getByLabel("Token").fill(TOKEN);
     await Promise.all([ui.page.waitForNavigation(), ui.page.keyboard.press("Enter")]);
+  }
+
+  /** Points the commands and a new console at another cluster. */
+  async function useCluster(bootstrap) {
+    process.env.JACKDAW_BOOTSTRAP_SERVER = bootstrap;
+    await openConsole();
+    await signIn();
   }
 
   const see = (text) => ui.page.locator("main").getByText(text).filter({ visible: true }).first().waitFor();
@@ -65,16 +86,23 @@ async function launchBrowser(part, cluster) {
     }
     const { page } = ui;
     await page.waitForLoadState();
-    for (const width of CONSOLE_SCREENSHOTS ? [...WIDTHS, WINDOW.width] : WIDTHS) {
+    const faults = [];
+    for (const width of WIDTHS) {
       await page.setViewportSize({ ...WINDOW, width });
-      await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
-      await page.evaluate(() => scrollTo(0, 0));
-      if (CONSOLE_SCREENSHOTS) await page.screenshot({ path: `${CONSOLE_SCREENSHOTS}/${part}-${name}-${width}.png`, fullPage: true });
+      faults.push(...(await page.evaluate(findFaults)).map((fault) => `at ${width} px, ${fault}`));
+      if (CONSOLE_SCREENSHOTS && width !== 900) await saveScreenshot(`${part}-${name}-${width}.png`);
     }
-    await page.setViewportSize(WINDOW);
     assert.equal(await page.evaluate(() => window.injected), undefined, name);
     assert.deepEqual(errors, [], name);
-    console.log(`ok console ${part} ${name}`);
+    if (!isErrorPage) recordVisit("GET", page.url());
+    // The later steps do not depend on the layout, so they still run.
+    if (faults.length > 0) process.exitCode = 1;
+    console.log(faults.length > 0 ? `FAIL console ${part} ${name}:\n  ${faults.join("\n  ")}` : `ok console ${part} ${name}`);
+  }
+
+  async function saveScreenshot(file) {
+    await ui.page.evaluate(() => scrollTo(0, 0));
+    await ui.page.screenshot({ path: `${CONSOLE_SCREENSHOTS}/${file}`, fullPage: true });
   }
 
   /** Follows the links to a change, submits its form if it has one, checks the preview, and confirms it. */
@@ -93,7 +121,7 @@ async function launchBrowser(part, cluster) {
   }
 
   const close = () => browser.close();
-  const ui = { TOKEN, MARKUP, AWKWARD_NAME, errors, openConsole, signIn, see, click, chartShows, fill, search, check, change, close };
+  const ui = { TOKEN, MARKUP, AWKWARD_NAME, errors, openConsole, signIn, useCluster, see, click, chartShows, fill, search, check, change, close };
   return ui;
 }
 

@@ -1,6 +1,6 @@
 // The nodes of one part, and the commands that use them. Every process ends with the part.
 "use strict";
-const { execFileSync, spawn } = require("node:child_process");
+const { execFile, execFileSync, spawn } = require("node:child_process");
 const { once } = require("node:events");
 const { openSync } = require("node:fs");
 const { createInterface } = require("node:readline");
@@ -16,10 +16,15 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exi
 /** Runs `jackdaw ARGS` and returns its output. It throws unless the exit code is 0. */
 const run = (args, input = "") => execFileSync(JACKDAW_BIN, args, { input, encoding: "utf8", maxBuffer: 1 << 28, stdio: "pipe" });
 const json = (args) => JSON.parse(run([...args, "--json"]));
+/** Runs a command that may fail, concurrently with others. */
+const attempt = (args) => new Promise((resolve) => execFile(JACKDAW_BIN, args, (error, stdout) => resolve({ code: error?.code ?? 0, stdout })));
 
-/** Starts `jackdaw ARGS`, or another program, in the background. */
-function start(args, options, program = JACKDAW_BIN) {
-  const child = spawn(program, args, options);
+/** Reserves a port, and those at some offsets above it, until the part ends. */
+const reservePort = (...offsets) => execFileSync(`${__dirname}/../../reserve-ports`, [process.pid, ...offsets], { encoding: "utf8" }).trim();
+
+/** Starts `jackdaw ARGS` in the background. */
+function start(args, options) {
+  const child = spawn(JACKDAW_BIN, args, options);
   children.push(child);
   return child;
 }
@@ -34,14 +39,14 @@ async function startServer(args, { env = {}, stderr = "inherit" } = {}) {
   return { child, ready };
 }
 
-/** Repeats `attempt` until it neither throws nor returns false, and returns its result. */
-async function eventually(attempt, seconds = 30) {
+/** Repeats `probe` until it neither throws nor returns false, and returns its result. */
+async function eventually(probe, seconds = 30) {
   const deadline = Date.now() + seconds * 1000;
   for (;;) {
     try {
-      const result = await attempt();
+      const result = await probe();
       if (result !== false) return result;
-      throw new Error(`still false after ${seconds} s: ${attempt}`);
+      throw new Error(`still false after ${seconds} s: ${probe}`);
     } catch (error) {
       if (Date.now() > deadline) throw error;
     }
@@ -79,6 +84,8 @@ function createCluster(directory) {
     directory,
     run,
     json,
+    attempt,
+    reservePort,
     start,
     startServer,
     eventually,
