@@ -1,10 +1,12 @@
-//! What every request passes before its handler: the origin checks, authentication, `--read-only` and a time limit.
+//! What every request passes before its handler: the origin checks, authentication, `--read-only`, a time limit, and
+//! the detection of a repeated submission.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use axum::body::to_bytes;
 use axum::extract::{Request, State};
-use axum::http::header::{CACHE_CONTROL, COOKIE, ORIGIN, SET_COOKIE};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, COOKIE, ORIGIN, SET_COOKIE};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -13,15 +15,18 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout_at;
 
 use crate::access::Access;
+use crate::once::Submissions;
 use crate::origin::Hosts;
 use crate::sessions::Sessions;
-use crate::show::Text;
+use crate::show::{Number, Text};
 use crate::transport::Reloader;
 use crate::viewer::{PASSWORD_MAX_AGE, Viewer};
-use crate::visit::{Problem, Visit};
+use crate::visit::{Outcome, Problem, Visit};
 
 /// The time for a request's body and its handler.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// Enough for a record of 1 MiB in which every byte is percent-encoded.
+pub(crate) const MAX_BODY_BYTES: usize = 4 << 20;
 const CONCURRENT_SIGN_INS: usize = 4;
 const CONCURRENT_SCANS: usize = 4;
 /// The memory that a console needs for each concurrent scan.
@@ -62,6 +67,7 @@ pub(crate) struct Gate {
     pub(crate) downloads: Arc<Semaphore>,
     hosts: Hosts,
     sessions: Mutex<Sessions<Arc<Viewer>>>,
+    submissions: Submissions,
     /// It includes the port, because browsers share cookies between the ports of a host.
     cookie_name: String,
 }
@@ -90,6 +96,7 @@ impl Gate {
             downloads: Arc::new(Semaphore::new(CONCURRENT_DOWNLOADS)),
             hosts,
             sessions: Mutex::new(Sessions::new()),
+            submissions: Submissions::default(),
             cookie_name: format!("jackdaw_session_{port}"),
         }
     }
@@ -157,34 +164,76 @@ pub(crate) async fn protect(State(gate): State<Arc<Gate>>, request: Request, nex
 }
 
 /// The layer around the routes that use the cluster. It gives the handler its [`Visit`], and renders its [`Problem`].
-pub(crate) async fn authenticate(State(gate): State<Arc<Gate>>, mut request: Request, next: Next) -> Response {
-    let (is_safe, headers) = (request.method().is_safe(), request.headers().clone());
-    let Some(viewer) = gate.viewer(&headers) else { return to_sign_in(request.uri(), is_safe) };
-    let visit = Visit { gate, registry: viewer.registry(), viewer, uri: request.uri().clone() };
-    let end_session =
-        || ([(SET_COOKIE, visit.gate.close_session(&headers))], to_sign_in(&visit.uri, is_safe)).into_response();
-    if visit.gate.read_only && !is_safe {
-        return visit.problem(&Problem::read_only());
-    }
+pub(crate) async fn authenticate(State(gate): State<Arc<Gate>>, request: Request, next: Next) -> Response {
+    let is_safe = request.method().is_safe();
+    let Some(viewer) = gate.viewer(request.headers()) else { return to_sign_in(request.uri(), is_safe) };
+    let visit = Visit::new(gate, viewer, request.uri().clone(), is_safe);
     // Earlier than the outer limit, which has no page to show.
-    let deadline = tokio::time::Instant::now() + REQUEST_TIMEOUT - Duration::from_secs(2);
-    let is_authenticated = |max_age| timeout_at(deadline, visit.viewer.is_authenticated(max_age));
-    match is_authenticated(if is_safe { PASSWORD_MAX_AGE } else { Duration::ZERO }).await {
+    let deadline = Instant::now() + REQUEST_TIMEOUT - Duration::from_secs(2);
+    if is_safe {
+        handle(&visit, request, next, deadline).await
+    } else if visit.gate.read_only {
+        visit.problem(&Problem::read_only())
+    } else {
+        handle_once(&visit, request, next, deadline).await.unwrap_or_else(|problem| visit.problem(&problem))
+    }
+}
+
+/// Handles the submission of a form, unless it repeats an earlier one.
+async fn handle_once(visit: &Visit, request: Request, next: Next, deadline: Instant) -> Outcome {
+    let (head, body) = request.into_parts();
+    let body = to_bytes(body, MAX_BODY_BYTES).await.map_err(|_| {
+        let detail = format!("The form is incomplete, or larger than {}.", MAX_BODY_BYTES.size());
+        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "Invalid request", detail)
+    })?;
+    let session = visit.gate.session_id(&head.headers).map(str::to_owned);
+    let (owned, request) = (visit.clone(), Request::from_parts(head, body.clone().into()));
+    let handler = async move { (handle(&owned, request, next, deadline).await, owned.has_begun_change()) };
+    visit.gate.submissions.submit((session, &visit.uri), &body, Box::pin(handler)).await
+}
+
+/// Checks the session's credential, and runs the handler.
+async fn handle(visit: &Visit, mut request: Request, next: Next, deadline: Instant) -> Response {
+    let headers = request.headers().clone();
+    let end_session =
+        || ([(SET_COOKIE, visit.gate.close_session(&headers))], to_sign_in(&visit.uri, visit.is_safe)).into_response();
+    let is_authenticated = |max_age| timeout_at(deadline.into(), visit.viewer.is_authenticated(max_age));
+    match is_authenticated(if visit.is_safe { PASSWORD_MAX_AGE } else { Duration::ZERO }).await {
         Ok(Ok(true)) => {}
         Ok(Ok(false)) => return end_session(),
         Ok(Err(error)) => return visit.problem(&error.into()),
-        Err(_) => return visit.problem(&Problem::timed_out(true)),
+        Err(_) => return visit.problem(&visit.timed_out()),
     }
     request.extensions_mut().insert(visit.clone());
-    let Ok(mut response) = timeout_at(deadline, next.run(request)).await else {
-        return visit.problem(&Problem::timed_out(is_safe));
+    let Ok(mut response) = timeout_at(deadline.into(), next.run(request)).await else {
+        return visit.problem(&visit.timed_out());
     };
-    let Some(problem) = response.extensions_mut().remove::<Problem>() else { return response };
+    let problem = match response.extensions_mut().remove::<Problem>() {
+        Some(problem) => problem,
+        None if is_rejection(&response) => rejection(response).await,
+        None => return response,
+    };
     // The credential may have been removed since the check.
     if problem.status == StatusCode::BAD_GATEWAY && matches!(is_authenticated(Duration::ZERO).await, Ok(Ok(false))) {
         return end_session();
     }
     visit.problem(&problem)
+}
+
+/// Whether axum could not parse the path, the query or the form for the handler. It reports that in plain text.
+fn is_rejection(response: &Response) -> bool {
+    let is_text = response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/plain"));
+    response.status().is_client_error() && is_text
+}
+
+async fn rejection(response: Response) -> Problem {
+    let status = response.status();
+    let text = to_bytes(response.into_body(), MAX_BODY_BYTES).await.unwrap_or_default();
+    let text = String::from_utf8_lossy(&text);
+    // The first part names the parser, and the rest the value.
+    let cause = text.split_once(": ").map_or(&*text, |(_, cause)| cause);
+    let detail = format!("A part of the address or of the form is missing or invalid ({}).", cause.brief());
+    Problem::new(status, "Invalid request", detail)
 }
 
 /// Redirects to the sign-in page, which returns to `uri` if the request changes nothing.

@@ -21,6 +21,7 @@
 //! - A GET creates no topic and joins no group.
 //! - An administrative change writes only after `Change::confirm` has matched its effect with the preview
 //!   (`pages/change.rs`). No page contains a password.
+//! - A form is applied once, however often it is submitted (`once.rs`).
 //! - All HTML passes `visit::html`. Templates escape every value, and use `|safe` only for other templates and for
 //!   `editable`, which escapes form values itself. Scripts never build markup from strings.
 //! - The console of `serve` and `dev` is a child process with limited memory, so no fault in it ends a broker
@@ -36,6 +37,7 @@ mod decoding;
 pub mod embedded;
 mod gate;
 mod history;
+mod once;
 mod options;
 mod origin;
 mod pages;

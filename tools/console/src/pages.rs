@@ -35,11 +35,9 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 
 use crate::assets;
-use crate::gate::{self, Gate};
+use crate::gate::{self, Gate, MAX_BODY_BYTES};
 use crate::visit::Problem;
 
-/// Enough for a record of 1 MiB in which every byte is percent-encoded.
-const MAX_BODY_BYTES: usize = 4 << 20;
 const MAX_SIGN_IN_BYTES: usize = 8 << 10;
 
 pub(crate) fn router(gate: Arc<Gate>) -> Router {

@@ -1,6 +1,7 @@
 //! A request of an authenticated viewer, and the pages that respond to it.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use askama::Template;
 use axum::http::{StatusCode, Uri};
@@ -35,18 +36,28 @@ pub(crate) struct Visit {
     /// With the viewer's credentials.
     pub(crate) registry: Option<Arc<Registry>>,
     pub(crate) uri: Uri,
+    /// Whether the method is GET or HEAD.
+    pub(crate) is_safe: bool,
+    has_begun_change: Arc<AtomicBool>,
 }
 
 /// The result of a handler.
 pub(crate) type Outcome = Result<Response, Problem>;
 
 /// An error that is shown in place of a page.
-#[derive(Debug, Clone, Template)]
-#[template(path = "problem.html")]
+#[derive(Debug, Clone)]
 pub(crate) struct Problem {
     pub(crate) status: StatusCode,
     title: &'static str,
     pub(crate) detail: String,
+}
+
+#[derive(Template)]
+#[template(path = "problem.html")]
+struct ProblemPage<'a> {
+    problem: &'a Problem,
+    /// Whether the browser repeats the request until it succeeds.
+    is_retried: bool,
 }
 
 struct NavigationLink {
@@ -69,6 +80,20 @@ struct Layout<'a> {
 }
 
 impl Visit {
+    pub(crate) fn new(gate: Arc<Gate>, viewer: Arc<Viewer>, uri: Uri, is_safe: bool) -> Visit {
+        Visit { gate, registry: viewer.registry(), viewer, uri, is_safe, has_begun_change: Arc::default() }
+    }
+
+    /// A handler calls this before its first write. From then on, a repeated submission gets this request's response
+    /// (`once.rs`), and a timeout reports that the change may have been applied.
+    pub(crate) fn begin_change(&self) {
+        self.has_begun_change.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_begun_change(&self) -> bool {
+        self.has_begun_change.load(Ordering::Relaxed)
+    }
+
     /// Renders `content` inside the layout.
     pub(crate) fn page(&self, title: &str, content: &impl Template) -> Outcome {
         let section = self.uri.path().split('/').nth(1).unwrap_or_default();
@@ -100,7 +125,19 @@ impl Visit {
     }
 
     pub(crate) fn problem(&self, problem: &Problem) -> Response {
-        (problem.status, self.page(problem.title, problem)).into_response()
+        let page = ProblemPage { problem, is_retried: self.is_safe && problem.status.is_server_error() };
+        (problem.status, self.page(problem.title, &page)).into_response()
+    }
+
+    /// The error for a cluster that does not respond.
+    pub(crate) fn timed_out(&self) -> Problem {
+        let consequence = match (self.is_safe, self.has_begun_change()) {
+            (true, _) => "",
+            (false, false) => " Nothing was changed.",
+            (false, true) => " The change may have been applied; check before you retry.",
+        };
+        let detail = format!("The cluster did not respond in time.{consequence}");
+        Problem::new(StatusCode::GATEWAY_TIMEOUT, "No response", detail)
     }
 
     /// The URL of this request with one parameter replaced. A new order or filter starts at the first page.
@@ -124,6 +161,10 @@ pub(crate) fn html(template: &impl Template) -> Outcome {
 }
 
 impl Problem {
+    pub(crate) fn new(status: StatusCode, title: &'static str, detail: impl Into<String>) -> Problem {
+        Problem { status, title, detail: detail.into() }
+    }
+
     pub(crate) fn not_found(detail: impl Into<String>) -> Problem {
         Problem { status: StatusCode::NOT_FOUND, title: "Not found", detail: detail.into() }
     }
@@ -135,12 +176,6 @@ impl Problem {
     pub(crate) fn read_only() -> Problem {
         let detail = "This console was started as read-only, so it cannot change anything in the cluster.".to_owned();
         Problem { status: StatusCode::FORBIDDEN, title: "Read-only console", detail }
-    }
-
-    pub(crate) fn timed_out(is_read: bool) -> Problem {
-        let consequence = if is_read { "" } else { " The change may have been applied; check before you retry." };
-        let detail = format!("The cluster did not respond in time.{consequence}");
-        Problem { status: StatusCode::GATEWAY_TIMEOUT, title: "No response", detail }
     }
 }
 

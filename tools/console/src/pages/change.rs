@@ -207,6 +207,7 @@ impl Change {
         let digest = digest((self.title, values, &effect.rows, &effect.warnings, &effect.diff, &effect.state));
         let (headings, rows) = (effect.headings, std::mem::take(&mut effect.rows));
         let Some(halt) = self.check_confirmation(&effect, &digest) else {
+            self.visit.begin_change();
             self.confirmed = (!rows.is_empty()).then_some(Table { headings, rows, pager: None });
             return Ok(());
         };

@@ -189,6 +189,7 @@ async fn produce(visit: &Visit, topic: &str, draft: &Draft) -> Result<(i32, i64)
         }
     }
     let client = visit.viewer.record_client().await?;
+    visit.begin_change();
     records::produce(&client, topic, &record).await.map_err(|error| {
         let is_uncertain = error.is_retriable() && !error.is_unknown_topic();
         let mut problem = Problem::from(error);

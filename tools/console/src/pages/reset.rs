@@ -115,6 +115,7 @@ async fn apply(visit: &Visit, name: &str, plan: &str, is_share_group: bool) -> R
     let changes = changes.ok_or_else(|| Problem::invalid("The preview is not valid; create a new one."))?;
     let plan = Plan { group: name.to_owned(), is_share_group, changes, ..Plan::default() };
     let client = visit.viewer.record_client().await?;
+    visit.begin_change();
     let errors: Vec<_> = reset::apply(&client, &plan).await?.into_iter().filter_map(Result::err).collect();
     visit.viewer.forget_groups().await;
     let Some(first) = errors.first() else { return Ok(()) };
