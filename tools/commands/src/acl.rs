@@ -22,6 +22,8 @@ use jackdaw_terminal::report::Report;
 use jackdaw_terminal::runtime;
 use serde::Serialize;
 
+use crate::unmatched;
+
 /// Kafka's number for what does not matter.
 const ANY: i8 = 1;
 /// How many ACLs one request may create or delete, here and in Apache Kafka.
@@ -162,6 +164,9 @@ async fn execute(args: AclArgs) -> Result<(), CliError> {
         }
         AclCommand::Add { resources, entries } => {
             let rules = entries.check_hosts().and_then(|()| entries.rules(resources)).map_err(CliError::Usage)?;
+            for warning in BTreeSet::from_iter(rules.iter().flat_map(unmatched::acl_warnings)) {
+                output::complain(&format_args!("warning: {warning}"));
+            }
             let client = args.connect.client().await?;
             let mut report = Report::new(args.output);
             let result = add(&client, &rules, &mut report).await;

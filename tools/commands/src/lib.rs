@@ -24,5 +24,6 @@ pub mod schema;
 pub mod token;
 pub mod topic;
 pub mod txn;
+pub mod unmatched;
 pub mod user;
 pub mod zookeeper_bridge;

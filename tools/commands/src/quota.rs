@@ -19,6 +19,8 @@ use jackdaw_terminal::runtime;
 use serde::Serialize;
 use serde_json::json;
 
+use crate::unmatched;
+
 /// Kafka's numbers for what a filter asks of a name.
 const EXACTLY: i8 = 0;
 const THE_DEFAULT: i8 = 1;
@@ -143,6 +145,9 @@ async fn execute(args: QuotaArgs) -> Result<(), CliError> {
     match args.command {
         QuotaCommand::List { whose } => list(&client, &whose, args.output).await,
         QuotaCommand::Set { whose, limits, dry_run } => {
+            for warning in unmatched::quota_warnings(&whose.names()) {
+                output::complain(&format_args!("warning: {warning}"));
+            }
             let changes = limits.into_iter().map(|(key, value)| (key, Some(value))).collect();
             let mut report = Report::new(args.output);
             let result = alter(&client, &whose.names(), changes, dry_run, &mut report).await;
