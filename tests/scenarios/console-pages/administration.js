@@ -69,7 +69,7 @@ module.exports = async (ui, cluster) => {
   await change("drain", ["Drain"], null, "Broker 1 will be cordoned");
   await check("balance", async () => {
     await see("Paused");
-    await page.getByRole("row", { name: /^Node 1 Cordoned (0 B|–) 0 0 / }).waitFor();
+    await see("Drained, safe to stop");
   });
   await change("uncordon", ["Uncordon"], null, "Broker 1 will accept");
   await check("planned-moves", async () => {

@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_balancer::plan::{self, Mobility, Move, Part};
-use jackdaw_balancer::status::Status;
+use jackdaw_balancer::status::{LISTED_MOVES, MoveStatus, Status};
 use jackdaw_balancer::{LEADER_RACKS, PAUSED, PINNED};
 use jackdaw_client::configs::RESOURCE_BROKER;
 use jackdaw_client::{Client, ClientError, Topic};
 use jackdaw_protocol::extensions::fields::{self, Extended};
-use jackdaw_protocol::messages::ListPartitionReassignmentsRequest;
+use jackdaw_protocol::messages::{BrokerId, ListPartitionReassignmentsRequest};
 
 use crate::health::examples;
-use crate::settings;
 use crate::status::MIN_ISR;
 use crate::survey::{Survey, Unknown};
+use crate::{members, settings};
 
 const TIMEOUT_MS: i32 = 30_000;
 
@@ -28,6 +28,25 @@ pub async fn status(client: &Client) -> Result<Option<Status>, ClientError> {
     ClientError::check("the balancer", response.error_code, response.error_message.as_deref())?;
     let status = response.field(fields::BALANCER).map(|json| json.parse());
     status.transpose().map_err(|_| controller.missing_result::<ListPartitionReassignmentsRequest>())
+}
+
+/// Like [`status`], but with the reassignments that are in progress now, which the balancer notices only in its next round.
+/// Until then, a move has no size and no reason.
+pub async fn status_with_current_moves(client: &Client) -> Result<Option<Status>, ClientError> {
+    let Some(mut status) = status(client).await? else { return Ok(None) };
+    let ongoing = members::reassignments(client).await?;
+    let key = |it: &MoveStatus| (it.topic.clone(), it.partition);
+    let mut known = BTreeMap::from_iter(std::mem::take(&mut status.moving).into_iter().map(|it| (key(&it), it)));
+    status.moving_count = members::named(&ongoing).count();
+    let all = ongoing.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (&topic.name, it)));
+    for (topic, it) in all.take(LISTED_MOVES) {
+        let without = |ids: &[BrokerId]| it.replicas.iter().filter(|id| !ids.contains(id)).map(|id| id.0).collect();
+        let (topic, partition) = (topic.to_string(), it.partition_index);
+        let known = known.remove(&(topic.clone(), partition)).unwrap_or_default();
+        let (from, to) = (without(&it.adding_replicas), without(&it.removing_replicas));
+        status.moving.push(MoveStatus { topic, partition, from, to, ..known });
+    }
+    Ok(Some(status))
 }
 
 /// The number of a broker's replicas, including those of topics that the principal may not describe. `None` as for [`status`].

@@ -24,6 +24,7 @@
 //! | `tiering::describe(&client, brokers, topics)` | `Tiering`: local and remote sizes, upload lag, and what a restore would lose |
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
 //! | `balancer::status(&client)` | the balancer's mode, the brokers' loads, and its moves |
+//! | `drain::drains(&client, &status)` | a `Drain` for each cordoned or empty broker: what is left, and whether it can be stopped |
 //! | `doctor::diagnose(&client)` | `Diagnosis`: findings, and the checks that passed or could not run |
 //! | `records::read(&client, topic, &scan)`, `records::produce(&client, topic, &record)` | a `Page` of records; the new offset |
 //! | `schemas::diff(old, new)` | the `Hunk`s between two schemas |
@@ -49,6 +50,7 @@ pub mod coverage;
 pub mod deleted_topics;
 pub mod disks;
 pub mod doctor;
+pub mod drain;
 pub mod elections;
 pub mod figure;
 pub mod groups;

@@ -15,6 +15,7 @@ use crate::error::{ClientError, code_name};
 use crate::properties::read_file;
 
 const MAX_SASL_RESPONSE: usize = 1 << 20;
+const NO_SASL_HINT: &str = "the listener may not use SASL; if so, set security.protocol to PLAINTEXT or SSL";
 const NO_TLS_HINT: &str = "if the listener does not use TLS, set security.protocol to PLAINTEXT or SASL_PLAINTEXT";
 
 /// The two ends of a connection.
@@ -70,16 +71,20 @@ pub(crate) fn sasl_failure(address: &str, error: SaslError) -> ClientError {
     }
 }
 
+impl ClientError {
+    /// Whether a broker has rejected SASL itself, before it saw any credentials.
+    pub fn is_sasl_disabled(&self) -> bool {
+        matches!(self, ClientError::NoEntry { reason, .. } if reason.ends_with(NO_SASL_HINT))
+    }
+}
+
 /// Why a login failed, and what the client's settings can do about it.
 fn explain_rejection(error: LoginError) -> String {
     match error {
         LoginError::Mechanism { asked, served } => {
             format!("SASL mechanism {asked} is not enabled: set sasl.mechanism to one of {}", served.join(", "))
         }
-        LoginError::Handshake(code) => {
-            let code = code_name(code);
-            format!("{code}: the listener may not use SASL; if so, set security.protocol to PLAINTEXT or SSL")
-        }
+        LoginError::Handshake(code) => format!("{}: {NO_SASL_HINT}", code_name(code)),
         LoginError::Refused { code, message } => format!("{}: {message}", code_name(code)),
         LoginError::Answer(why) => why,
     }

@@ -1,10 +1,12 @@
 //! `jackdaw broker`: what each broker carries, and how one is emptied.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use indicatif::HumanBytes;
+use jackdaw_admin::disks::Disk;
+use jackdaw_admin::drain::Drain;
 use jackdaw_admin::members::Broker;
 use jackdaw_admin::{disks, liveness};
 use jackdaw_client::{Client, ClientError};
@@ -90,19 +92,27 @@ struct ListedBroker {
     preferred: usize,
     /// Unknown if the broker is silent, or if no broker reports the size of one of its partitions.
     bytes: Option<u64>,
+    /// Only for a broker that is cordoned, or fenced and being emptied.
+    drain: Option<Drain>,
 }
 
 async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
     let layout = state::layout(client).await?;
     // First, because a request for an absent controller stays in flight and delays later responses on its connection.
     let reporting = reporting_sizes(client, &layout).await;
-    let controller = liveness::controller(client, layout.silent.is_empty()).await;
+    let is_open =
+        |broker: &Broker| reporting.get(&broker.id).is_some_and(|disks| disks.iter().any(|it| !it.is_cordoned));
+    let drains = match liveness::controller(client, layout.silent.is_empty()).await {
+        Ok(()) if layout.members.brokers.iter().all(is_open) => Ok(BTreeMap::new()),
+        Ok(()) => jackdaw_admin::drain::current(client).await,
+        Err(error) => Err(error),
+    };
     let loads = plan::loads(&layout.parts);
     let is_size_known = |broker: &Broker| {
         let mut held = layout.parts.iter().filter(|part| part.replicas.contains(&broker.id));
         // The size of a fenced broker is estimated from the other replicas.
-        (broker.fenced || reporting.contains(&broker.id))
-            && held.all(|part| part.replicas.iter().any(|replica| reporting.contains(replica)))
+        (broker.fenced || reporting.contains_key(&broker.id))
+            && held.all(|part| part.replicas.iter().any(|replica| reporting.contains_key(replica)))
     };
     let partitions = || layout.topics.values().flat_map(|topic| topic.partitions.values());
     let broker = |broker: &Broker| {
@@ -117,6 +127,7 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
             leading: partitions().filter(|partition| partition.leader == broker.id).count(),
             preferred: load.leaders,
             bytes: is_size_known(broker).then_some(load.bytes),
+            drain: drains.as_ref().ok().and_then(|drains| drains.get(&broker.id)).copied(),
             silent,
         }
     };
@@ -128,31 +139,34 @@ async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
     }
     let mut tally = Tally::default();
     layout.silent.iter().for_each(|(id, error)| tally.failed(&format!("broker {id} is not responding: {error}")));
-    if let Err(error) = controller {
+    if let Err(error) = drains {
         tally.failed(&liveness::no_controller(&error));
     }
     tally.finish()
 }
 
-/// The brokers that report the sizes of all their logs. Prints why an active broker does not.
-async fn reporting_sizes(client: &Client, layout: &state::Layout) -> BTreeSet<i32> {
-    let mut reporting = BTreeSet::new();
+/// The disks of the brokers that report the sizes of all their logs. Prints why an active broker does not.
+async fn reporting_sizes(client: &Client, layout: &state::Layout) -> BTreeMap<i32, Vec<Disk>> {
+    let mut reporting = BTreeMap::new();
     let is_active = |broker: &&Broker| !broker.fenced && !layout.silent.contains_key(&broker.id);
     for id in layout.members.brokers.iter().filter(is_active).map(|broker| broker.id) {
         match check_log_dirs(client, id).await {
-            Ok(()) => drop(reporting.insert(id)),
+            Ok(disks) => drop(reporting.insert(id, disks)),
             Err(error) => output::complain(&format_args!("the size of broker {id} is unknown: {error}")),
         }
     }
     reporting
 }
 
-async fn check_log_dirs(client: &Client, id: i32) -> Result<(), ClientError> {
+async fn check_log_dirs(client: &Client, id: i32) -> Result<Vec<Disk>, ClientError> {
     let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
     let response = client.broker(id).await?.send(&request).await?;
-    disks::in_response(&response)?;
+    let disks = disks::in_response(&response)?;
     let mut dirs = response.results.iter();
-    dirs.try_for_each(|dir| ClientError::check(format!("log directory {}", dir.log_dir.as_str()), dir.error_code, None))
+    dirs.try_for_each(|dir| {
+        ClientError::check(format!("log directory {}", dir.log_dir.as_str()), dir.error_code, None)
+    })?;
+    Ok(disks)
 }
 
 fn print(listed: &[ListedBroker]) -> Result<(), CliError> {
@@ -174,5 +188,9 @@ fn print(listed: &[ListedBroker]) -> Result<(), CliError> {
         ]
     };
     let rows: Vec<Vec<String>> = listed.iter().map(row).collect();
-    output::table(&["BROKER", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADING", "PREFERRED", "SIZE"], &rows)
+    output::table(&["BROKER", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADING", "PREFERRED", "SIZE"], &rows)?;
+    listed
+        .iter()
+        .filter_map(|it| Some(drain::progress_line(it.id, &it.drain?)))
+        .try_for_each(|line| output::line(&line))
 }

@@ -2,7 +2,7 @@
 
 pub mod balancer;
 pub mod cordon;
-pub(crate) mod drain;
+pub mod drain;
 mod election;
 mod health;
 pub mod moves;

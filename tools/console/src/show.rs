@@ -10,6 +10,8 @@ use jackdaw_client::human;
 use jackdaw_security::text::{escape, needs_escape};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
+pub(crate) use self::figure::Element;
+
 const UNKNOWN: &str = "–";
 
 /// A number, an optional one, or a [`Figure`].

@@ -210,6 +210,10 @@ impl Viewer {
         self.status.get(Box::pin(status::status(&client))).await
     }
 
+    pub(crate) async fn forget_status(&self) {
+        *self.status.0.lock().await = None;
+    }
+
     pub(crate) async fn topics(&self) -> Shared<TopicList> {
         let client = self.client().await?;
         self.topics.get(Box::pin(topics::list(&client))).await

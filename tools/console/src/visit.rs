@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use askama::Template;
 use axum::http::{StatusCode, Uri};
 use axum::response::{Html, IntoResponse, Response};
+use jackdaw_admin::liveness;
 use jackdaw_client::ClientError;
 use jackdaw_client::registry::{Registry, RegistryError};
 use jackdaw_protocol::messages::ResponseError;
@@ -171,6 +172,12 @@ impl Problem {
 
     pub(crate) fn invalid(detail: impl Into<String>) -> Problem {
         Problem { status: StatusCode::BAD_REQUEST, title: "Invalid request", detail: detail.into() }
+    }
+
+    /// `error` is that of a request to the controller.
+    pub(crate) fn no_controller(error: &ClientError) -> Problem {
+        let detail = format!("At present, {}.", liveness::no_controller(error));
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "No active controller", detail)
     }
 
     pub(crate) fn read_only() -> Problem {

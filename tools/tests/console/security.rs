@@ -89,7 +89,8 @@ fn a_token_opens_a_session_until_sign_out() {
 fn kafka_credentials_open_no_session_where_the_cluster_does_not_check_them() {
     let broker = Broker::shared();
     let mut console = Console::start(&broker, &["--kafka-auth"]);
-    console.sign_in(&[("user", "anyone"), ("password", "anything"), ("mechanism", "PLAIN")]);
+    let rejected = console.sign_in(&[("user", "anyone"), ("password", "anything"), ("mechanism", "PLAIN")]);
+    rejected.assert(502, "does not use SASL");
     assert_eq!((console.cookie.as_str(), console.get("/topics").status), ("", 303));
 }
 

@@ -11,6 +11,7 @@ use jackdaw_schemas::registry::audit::Audit;
 use super::self_reports::{self, SelfReport};
 use super::{differences, schemas, shared_addresses, symptoms, throttles};
 use crate::clients::{self, Misused, Waited};
+use crate::drain::{self, Drain};
 use crate::groups::lag::GroupLag;
 use crate::mirrors::{self, Mirror};
 use crate::offsets::{self, Key, Lookups, Topics};
@@ -115,6 +116,8 @@ pub(super) struct Facts {
     /// The bytes per second that diskless topics replicate directly. Measured only if a broker reports a cause.
     pub(super) fallback_rate: u64,
     pub(super) balancer: Option<jackdaw_balancer::status::Status>,
+    /// Empty if they are unknown.
+    pub(super) drains: BTreeMap<i32, Drain>,
     pub(super) schemas: Audit,
     /// By broker.
     pub(super) self_reports: BTreeMap<i32, SelfReport>,
@@ -273,6 +276,8 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
             Err(error) => facts.add_unknown(Source::Balancer, vec![Unknown::new("the balancer", &error)]),
         }
     }
+
+    facts.drains = drain::drains(client, &facts.status).await.unwrap_or_default();
 
     facts.self_reports = self_reports::gather(&survey, &with_stats).await;
     facts.add_unknown(Source::SelfReports, survey.take_unknown());

@@ -6,6 +6,7 @@ use jackdaw_client::{Topic, escape};
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
+use crate::drain::{self, State};
 use crate::health::{self, Problem, ProblemKind, examples};
 use crate::status::{MIN_ISR, Node};
 
@@ -29,14 +30,7 @@ pub(super) fn nodes(facts: &Facts) -> Vec<Finding> {
                      cluster recover --help`.",
                     )
             }
-            ProblemKind::DeadNode => Finding::new(Severity::Critical, "dead-node", format!("node {id} is down"))
-                .with_consequence(
-                    "Its replicas fall behind, and another failure may take partitions or the quorum offline.",
-                )
-                .with_fix(format!(
-                    "Check its log, and start it on its host. If a broker is lost for good, move its replicas with \
-                     `jackdaw broker drain {id}`."
-                )),
+            ProblemKind::DeadNode => dead_node(facts, id),
             ProblemKind::LaggingVoter => {
                 Finding::new(Severity::Warning, "lagging-voter", format!("voter {id} is lagging"))
                     .with_consequence("If another voter fails, metadata changes wait for this one.")
@@ -44,11 +38,40 @@ pub(super) fn nodes(facts: &Facts) -> Vec<Finding> {
             }
             _ => return None,
         };
-        let command =
-            if problem.kind == ProblemKind::LaggingVoter { facts.restart_command(id) } else { facts.start_command() };
+        let command = match problem.kind {
+            ProblemKind::LaggingVoter => facts.restart_command(id),
+            _ if finding.command.is_some() => finding.command.clone(),
+            _ => facts.start_command(),
+        };
         Some(finding.with_evidence(problem.message).with_optional_command(command))
     };
     health::problems(&facts.status).into_iter().filter_map(finding).collect()
+}
+
+fn dead_node(facts: &Facts, id: i32) -> Finding {
+    let Some(drain) = facts.drains.get(&id).filter(|drain| drain.state == State::Stopped) else {
+        let is_voter = facts.status.nodes.iter().any(|node| node.id == id && drain::is_voter(node));
+        let voter =
+            if is_voter { format!(" A lost voter needs `jackdaw cluster remove-voter {id}`.") } else { String::new() };
+        return Finding::new(Severity::Critical, "dead-node", format!("node {id} is down"))
+            .with_consequence(
+                "Its replicas fall behind, and another failure may take partitions or the quorum offline.",
+            )
+            .with_fix(format!(
+                "Check its log, and start it on its host. If a broker is lost for good, move its replicas with \
+                 `jackdaw broker drain {id}`, and then run `jackdaw cluster unregister {id}`.{voter}"
+            ));
+    };
+    let (severity, consequence, command) = match drain.is_voter {
+        true => {
+            (Severity::Critical, "It is still a voter, so another failure may take the quorum offline.", "remove-voter")
+        }
+        false => (Severity::Warning, "No partition is affected, but the cluster counts as unhealthy.", "unregister"),
+    };
+    Finding::new(severity, "dead-node", format!("node {id} is down, and has no replicas"))
+        .with_consequence(consequence)
+        .with_fix(drain.advice(id))
+        .with_command(format!("jackdaw cluster {command} {id}"))
 }
 
 pub(super) fn in_sync_replicas(facts: &Facts) -> Vec<Finding> {

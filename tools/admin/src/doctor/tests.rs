@@ -16,6 +16,7 @@ use super::self_reports::SelfReport;
 use super::*;
 use crate::clients::Misused;
 use crate::disks::Disk;
+use crate::drain::{Drain, State};
 use crate::groups::find::Group;
 use crate::groups::lag::{GroupLag, PartitionLag};
 use crate::mirrors::{Mirror, MirrorPartition, MirrorTopic};
@@ -149,6 +150,21 @@ fn throttle(facts: &mut Facts, rate: i64) {
 
 fn kinds(facts: &Facts) -> Vec<String> {
     examine(facts).findings.into_iter().map(|finding| finding.kind).collect()
+}
+
+#[test]
+fn a_stopped_broker_without_replicas_is_critical_only_as_a_voter() {
+    for (is_voter, severity, command) in [
+        (false, Severity::Warning, "jackdaw cluster unregister 0"),
+        (true, Severity::Critical, "jackdaw cluster remove-voter 0"),
+    ] {
+        let mut facts = healthy();
+        facts.status.nodes[0].broker = Some("fenced");
+        facts.drains.insert(0, Drain { state: State::Stopped, replicas_left: 0, is_voter });
+        let finding = replication::nodes(&facts).remove(0);
+        assert_eq!((finding.severity, finding.command.as_deref()), (severity, Some(command)));
+        assert!(finding.fix.contains("unregister 0") && !finding.fix.contains("drain"), "{}", finding.fix);
+    }
 }
 
 #[test]

@@ -79,6 +79,9 @@ fn show(status: &Status, report: &Report) -> Result<(), CliError> {
     }
     let headings = ["BROKER", "RACK", "STATE", "REPLICAS", "LEADERS", "SIZE", "TRAFFIC", "DISKS"];
     report.table(&headings, &Vec::from_iter(status.brokers.iter().map(broker_row)))?;
+    if status.moving_count > 0 {
+        report.say("these are the loads after the moves in progress; `jackdaw broker list` shows the present ones")?;
+    }
     for (id, disk) in status.brokers.iter().flat_map(|it| it.disks.iter().map(|disk| (it.id, disk))) {
         if disk.arriving_logs > 0 {
             report.say(format!("broker {id} is moving {} logs to {}", disk.arriving_logs, disk.path))?;

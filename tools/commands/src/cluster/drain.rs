@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use jackdaw_admin::drain::{self as progress, Drain};
 use jackdaw_client::Client;
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::report::Report;
@@ -29,8 +30,7 @@ pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &
             if stuck.len() > some.len() { ", …" } else { "" }
         )));
     }
-    let warnings = jackdaw_admin::balancer::move_warnings(client, &layout.topics, &planned).await;
-    for warning in warnings.into_iter().chain(cordon::replaced_warning(client, &layout, id).await) {
+    for warning in warnings(client, &layout, &planned, id).await {
         report.say(format!("warning: {warning}"))?;
     }
     let mut if_empty = format!("broker {id} has no replicas");
@@ -49,18 +49,36 @@ pub(crate) async fn drain(client: &Client, id: i32, args: &MovingArgs, report: &
             }
         }
     }
-    match in_flight {
-        Some(in_flight) => moves::carry_out(client, &planned, &in_flight, args, report).await,
-        None => Ok(()),
+    if let Some(in_flight) = in_flight {
+        moves::carry_out(client, &planned, &in_flight, args, report).await?;
     }
+    if !args.dry_run {
+        match progress::current(client).await {
+            Ok(drains) => drains.get(&id).map_or(Ok(()), |drain| report.say(progress_line(id, drain)))?,
+            Err(error) => output::complain(&format!("cannot check whether broker {id} is safe to stop: {error}")),
+        }
+    }
+    Ok(())
+}
+
+/// What a user should know before the drain of a broker starts these moves, in lower case.
+pub async fn warnings(client: &Client, layout: &Layout, planned: &[Move], id: i32) -> Vec<String> {
+    let mut warnings = jackdaw_admin::balancer::move_warnings(client, &layout.topics, planned).await;
+    warnings.extend(cordon::replaced_warning(client, layout, id).await);
+    warnings.extend(progress::voter_warning(client, id).await);
+    warnings
+}
+
+/// The state of a drain, and what to do next.
+pub(crate) fn progress_line(id: i32, drain: &Drain) -> String {
+    format!("broker {id}: {drain}. {}", drain.advice(id))
 }
 
 /// Uncordons a broker, so that the balancer does not continue its drain, and cancels the reassignments that remove its replicas.
 pub(crate) async fn cancel(client: &Client, id: i32, args: &MovingArgs, report: &mut Report) -> Result<(), CliError> {
     let layout = state::to_plan(client).await?;
     check_exists(&layout, id)?;
-    let leaving = layout.moving.iter().filter(|it| it.from.contains(&id) && !it.to.contains(&id));
-    let leaving: BTreeSet<_> = leaving.map(Move::key).collect();
+    let leaving: BTreeSet<_> = layout.leaving(id).map(Move::key).collect();
     let is_leaving = |topic: &str, index| leaving.contains(&(topic.to_owned(), index));
     super::cancel(client, args, Some((&format!("from broker {id}"), &is_leaving)), report).await?;
     if args.dry_run {

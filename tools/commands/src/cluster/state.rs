@@ -26,6 +26,11 @@ pub struct Layout {
 }
 
 impl Layout {
+    /// The reassignments in progress that remove a replica from the broker.
+    pub fn leaving(&self, id: i32) -> impl Iterator<Item = &Move> {
+        self.moving.iter().filter(move |it| it.from.contains(&id) && !it.to.contains(&id))
+    }
+
     /// Why a drain would not empty the broker, if so.
     pub async fn hidden_replicas(&self, client: &Client, id: i32) -> Result<Option<String>, ClientError> {
         let count = liveness::of_controller(self.silent.is_empty(), || balancer::replica_count(client, id)).await?;

@@ -4,12 +4,13 @@ use axum::Extension;
 use axum::extract::Query;
 use jackdaw_client::{Client, ClientError};
 use jackdaw_commands::acl::{self, Shown, flags};
+use jackdaw_commands::unmatched;
 use jackdaw_protocol::messages::DeleteAclsRequest;
 use jackdaw_security::acl::{
     Acl, CLUSTER, Filter, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
 };
 
-use super::change::{Applied, Change, Effect, Field, Halt, invalid};
+use super::change::{Applied, Change, Effect, Field, Halt, invalid, warning_sentence};
 use super::listing::Listing;
 use super::security::{self, Tab};
 use super::table::Row;
@@ -53,12 +54,13 @@ pub(super) async fn add(change: &mut Change) -> Applied {
     ];
     change.form(TAB.add_label, BACK, fields)?;
     let acl = validated(parse(KEYS.map(|key| change.value(key)))?)?;
-    let client = change.client().await?;
+    let client = change.client_with_controller().await?;
     let existing = covering(&client, &acl).await?;
     if existing.contains(&Shown::of(&acl)) {
         return Err(invalid("This ACL already exists."));
     }
     let mut effect = effect(&acl, "This ACL will be added.");
+    effect.warnings.extend(unmatched::acl_warnings(&acl).into_iter().map(warning_sentence));
     if existing.is_empty() {
         let warning = "This is the first ACL for this resource. If allow.everyone.if.no.acl.found is true, every \
                        principal that no ACL allows will lose access to it, except super users. That can include you \
@@ -79,7 +81,7 @@ pub(super) async fn add(change: &mut Change) -> Applied {
 pub(super) async fn delete(change: &mut Change) -> Applied {
     change.form("Delete ACL", BACK, Vec::new())?;
     let acl = parse(KEYS.map(|key| change.parameter(key)))?;
-    let client = change.client().await?;
+    let client = change.client_with_controller().await?;
     let existing = covering(&client, &acl).await?;
     if !existing.contains(&Shown::of(&acl)) {
         return Err(invalid("This ACL does not exist."));

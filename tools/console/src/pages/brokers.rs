@@ -4,9 +4,12 @@ use askama::Template;
 use axum::Extension;
 use axum::extract::{Path, Query};
 use jackdaw_admin::disks::Disk;
+use jackdaw_admin::drain::is_cordoned;
+use jackdaw_admin::figure::Figure;
 use jackdaw_admin::settings::Resource;
 use jackdaw_admin::status::{Node, Status};
 
+use super::drain::Drains;
 use super::listing::{Listing, Unknowns};
 use super::settings::Settings;
 use crate::show::{Number, Text};
@@ -16,6 +19,7 @@ use crate::visit::{Outcome, Problem, Visit};
 #[template(path = "brokers.html")]
 struct Brokers<'a> {
     status: &'a Status,
+    drains: Drains,
     nodes: Nodes<'a>,
     disks: Disks<'a>,
     unknowns: Unknowns,
@@ -26,6 +30,8 @@ struct Brokers<'a> {
 struct Broker<'a> {
     node: &'a Node,
     state: State,
+    counts: Counts,
+    drains: Drains,
     can_drain: bool,
     can_uncordon: bool,
     disks: Disks<'a>,
@@ -37,13 +43,27 @@ struct Broker<'a> {
 #[template(path = "nodes.html")]
 pub(super) struct Nodes<'a> {
     controller: i32,
-    rows: Vec<(&'a Node, State, Usage)>,
+    rows: Vec<(&'a Node, State, Counts, Usage)>,
 }
 
 #[derive(Template)]
 #[template(path = "disks.html")]
 struct Disks<'a> {
     rows: Vec<(i32, &'a Disk, Usage)>,
+}
+
+/// What a broker has now, whatever moves are in progress.
+pub(super) struct Counts {
+    pub(super) leaders: Figure<usize>,
+    pub(super) replicas: Figure<usize>,
+    out_of_sync: Figure<usize>,
+}
+
+impl Counts {
+    pub(super) fn new(status: &Status, node: &Node) -> Counts {
+        let figure = |count| Figure::Exact(count).stale_if(status.is_stale());
+        Counts { leaders: figure(node.leading), replicas: figure(node.replicas), out_of_sync: figure(node.out_of_sync) }
+    }
 }
 
 /// A badge: its CSS class and its text.
@@ -70,18 +90,12 @@ impl Usage {
     }
 }
 
-/// Whether all of its working disks are cordoned. `None` if it has reported none.
-fn is_cordoned(node: &Node) -> Option<bool> {
-    let working = node.disks.iter().flatten().filter(|disk| disk.error.is_none());
-    working.map(|disk| disk.is_cordoned).reduce(|all, next| all && next)
-}
-
 fn state(node: &Node) -> State {
     let (class, text) = match node.broker {
         Some("fenced") => ("bad", "Fenced"),
         Some(_) if node.silent.is_some() => ("bad", "Not responding"),
         Some(_) if node.out_of_sync > 0 => ("warn", "Out of sync"),
-        Some(_) if is_cordoned(node) == Some(true) => ("warn", "Cordoned"),
+        Some(_) if is_cordoned(node) => ("warn", "Cordoned"),
         Some(_) => ("good", "Online"),
         None => ("", "Controller only"),
     };
@@ -90,7 +104,10 @@ fn state(node: &Node) -> State {
 
 impl Nodes<'_> {
     pub(super) fn new(status: &Status) -> Nodes<'_> {
-        let rows = status.nodes.iter().map(|node| (node, state(node), Usage::new(node.disk_used_share())));
+        let rows = status
+            .nodes
+            .iter()
+            .map(|node| (node, state(node), Counts::new(status, node), Usage::new(node.disk_used_share())));
         Nodes { controller: status.controller, rows: rows.collect() }
     }
 }
@@ -106,7 +123,8 @@ fn disks(nodes: &[Node]) -> Disks<'_> {
 pub(super) async fn list(Extension(visit): Extension<Visit>) -> Outcome {
     let status = visit.viewer.status().await?;
     let (nodes, disks, unknowns) = (Nodes::new(&status), disks(&status.nodes), Unknowns::new(&status.unknown));
-    visit.page("Brokers", &Brokers { status: &status, nodes, disks, unknowns })
+    let drains = Drains::read(&visit, &status, None).await?;
+    visit.page("Brokers", &Brokers { status: &status, drains, nodes, disks, unknowns })
 }
 
 pub(super) async fn detail(
@@ -122,12 +140,14 @@ pub(super) async fn detail(
         false => Err(Problem::not_found("Only a broker that is online reports its settings.")),
     };
     let can_drain = node.broker.is_some() && !visit.gate.read_only;
-    let can_uncordon = can_drain && is_cordoned(node) != Some(false);
+    let can_uncordon = can_drain && is_cordoned(node);
     let page = Broker {
         node,
         can_drain,
         can_uncordon,
         state: state(node),
+        counts: Counts::new(&status, node),
+        drains: Drains::read(&visit, &status, Some(id)).await?,
         disks: disks(std::slice::from_ref(node)),
         settings,
     };

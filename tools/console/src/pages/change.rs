@@ -17,6 +17,7 @@ use axum::extract::{Form, Path, Query};
 use axum::http::{Method, StatusCode};
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, MethodRouter, on};
+use jackdaw_admin::liveness;
 use jackdaw_client::registry::RegistryError;
 use jackdaw_client::{Client, ClientError};
 
@@ -94,6 +95,8 @@ pub(super) struct Change {
     confirmed: Option<Table>,
     error: Option<String>,
     done: Option<String>,
+    /// The label and the URL of a change that may follow this one.
+    offered: Option<(&'static str, String)>,
 }
 
 /// Serves a change. `action` is a function pointer, so that the handler is compiled once.
@@ -118,6 +121,7 @@ pub(super) fn route(action: Action) -> MethodRouter {
             confirmed: None,
             error: None,
             done: None,
+            offered: None,
         };
         respond(change, action)
     };
@@ -135,6 +139,8 @@ async fn respond(mut change: Change, action: Action) -> Outcome {
             change.done = Some(done);
         }
         Err(Halt::NeedsInput) => {}
+        // Without a form, this is an error page, which reloads when the cluster is back.
+        Err(Halt::Failed(problem)) if change.visit.is_safe && problem.status.is_server_error() => return Err(problem),
         Err(Halt::Failed(problem)) => (status, change.error) = (problem.status, Some(problem.detail)),
     }
     Ok((status, change.visit.page(change.title, &change)?).into_response())
@@ -153,6 +159,26 @@ impl Change {
 
     pub(super) async fn client(&self) -> Result<Arc<Client>, ClientError> {
         self.visit.viewer.record_client().await
+    }
+
+    /// The client for a change of the metadata. Without an active controller, its requests would wait until they time out.
+    pub(super) async fn client_with_controller(&self) -> Result<Arc<Client>, Problem> {
+        let client = self.client().await?;
+        let side = client.for_controller().await;
+        match liveness::controller(&side, false).await {
+            Err(error) if error.is_retriable() => {
+                let mut problem = Problem::no_controller(&error);
+                problem.detail.insert_str(0, "Nothing was changed. ");
+                Err(problem)
+            }
+            // The change may need no permission to describe the quorum.
+            _ => Ok(client),
+        }
+    }
+
+    /// Adds a link to the result.
+    pub(super) fn offer(&mut self, label: &'static str, link: String) {
+        self.offered = Some((label, link));
     }
 
     /// The user whose credentials the console uses.
@@ -267,6 +293,11 @@ pub(super) fn digest(previewed: impl Hash) -> String {
     let mut hasher = DefaultHasher::new();
     previewed.hash(&mut hasher);
     format!("{:x}", hasher.finish())
+}
+
+/// A warning of the commands, which is in lower case, as a sentence.
+pub(super) fn warning_sentence(warning: String) -> String {
+    format!("Warning: {warning}.")
 }
 
 pub(super) fn invalid(detail: impl Into<String>) -> Halt {

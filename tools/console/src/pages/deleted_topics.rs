@@ -28,27 +28,29 @@ struct Page<'a> {
 
 pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Query<Listing>) -> Outcome {
     let client = visit.viewer.client().await?;
-    let undo = undo_notice(&client).await;
+    let undo = undo_notice(&deleted_topics::undo(&client).await);
     let deleted = match deleted_topics::list(&client).await {
         Err(ClientError::Unsupported { .. }) => DeletedTopics { topics: Vec::new(), unknown: Vec::new() },
         result => result?,
     };
-    let matches = listing.matcher();
-    let rows = deleted.topics.iter().rev().filter(|topic| matches(&topic.name)).map(|topic| {
-        let path = format!("{}/{}", BACK.1, topic.id);
-        let undelete = format!("{path}/undelete?name={}", topic.name.url());
-        Row { actions: vec![("Undelete", undelete), ("Purge", format!("{path}/purge"))], ..row(topic) }
+    let rows = deleted.topics.iter().rev().map(|topic| {
+        let purge = format!("{}/{}/purge", BACK.1, topic.id);
+        Row { actions: vec![("Undelete", undelete_link(&topic.id, &topic.name)), ("Purge", purge)], ..row(topic) }
     });
     let table = Table::paged(&visit, &listing, HEADINGS, rows.collect());
     visit.page(BACK.0, &Page { q: &listing.q, undo, table, unknowns: Unknowns::new(&deleted.unknown) })
 }
 
+pub(super) fn undelete_link(id: &str, name: &str) -> String {
+    format!("{}/{id}/undelete?name={}", BACK.1, name.url())
+}
+
 /// Whether the deletion of a topic can be undone, as a sentence.
-pub(super) async fn undo_notice(client: &Client) -> String {
-    match deleted_topics::undo(client).await {
+pub(super) fn undo_notice(undo: &Result<Undo, ClientError>) -> String {
+    match undo {
         Ok(undo @ Undo { period_ms: Some(ms), .. }) => format!(
             "A deletion can be undone for up to {}, while the brokers have disk space for the records.{}",
-            human::duration(ms),
+            human::duration(*ms),
             undo.space_warning().map(|warning| format!(" At present, {warning}.")).unwrap_or_default()
         ),
         Ok(_) => "A deletion cannot be undone: that needs Jackdaw with delete.topic.undo.enable=true.".to_owned(),
@@ -60,7 +62,7 @@ pub(super) async fn undo_notice(client: &Client) -> String {
 
 pub(super) async fn undelete(change: &mut Change) -> Applied {
     change.form("Undelete topic", BACK, vec![Field::text("name", "Name", "Its former name, or a new one.")])?;
-    let (name, client) = (change.value("name").to_owned(), change.client().await?);
+    let (name, client) = (change.value("name").to_owned(), change.client_with_controller().await?);
     if name.is_empty() {
         return Err(invalid("Enter the name of the topic."));
     }
@@ -106,7 +108,7 @@ fn name_is_taken(name: &str, topic: &DeletedTopic) -> Halt {
 
 pub(super) async fn purge(change: &mut Change) -> Applied {
     change.form("Purge topic", BACK, Vec::new())?;
-    let client = change.client().await?;
+    let client = change.client_with_controller().await?;
     let topic = find(&client, change.parameter("id")).await?;
     change.confirm(Effect {
         warnings: vec!["This cannot be undone.".to_owned()],

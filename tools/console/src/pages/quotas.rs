@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use axum::Extension;
 use axum::extract::Query;
 use jackdaw_commands::quota::{self, CLIENT_ID, IP, Listed, USER};
+use jackdaw_commands::unmatched;
 
-use super::change::{Applied, Change, Effect, Field, invalid};
+use super::change::{Applied, Change, Effect, Field, invalid, warning_sentence};
 use super::listing::Listing;
 use super::security::{self, Tab};
 use super::table::Row;
@@ -51,7 +52,7 @@ fn rows(listed: &Listed) -> Vec<Row> {
 
 pub(super) async fn set(change: &mut Change) -> Applied {
     let fields = vec![
-        Field::text(USER, "User", "A name, <default>, or empty."),
+        Field::text(USER, "User", "A name without User:, <default>, or empty."),
         Field::text(CLIENT_ID, "Client id", "An id, <default>, or empty."),
         Field::text(IP, "IP address", "Only for connection_creation_rate."),
         Field::choice("key", "Quota", KEYS.to_vec()),
@@ -82,16 +83,19 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
 async fn alter(change: &mut Change, entity: &Entity, key: &str, after: Option<f64>) -> Applied {
     let names = names(entity);
     let Some(&(_, name)) = names.first() else { return Err(invalid("Specify a user, a client id or an IP address.")) };
-    let (client, subject, changes) = (change.client().await?, quota::named(&names), [(key.to_owned(), after)]);
+    let (client, subject, changes) =
+        (change.client_with_controller().await?, quota::named(&names), [(key.to_owned(), after)]);
     quota::alter_quotas(&client, &names, &changes, true).await?;
     let before = quota::quotas(&client, &names, true).await?.first().and_then(|it| it.quotas.get(key).copied());
     if before.is_none() && after.is_none() {
         return Err(invalid("This quota does not exist."));
     }
+    let warnings = if after.is_some() { unmatched::quota_warnings(&names) } else { Vec::new() };
     change.confirm(Effect {
         summary: "Each broker enforces a quota separately. Where none is set, a less specific one applies.".to_owned(),
         headings: &["Entity", "Quota", "Before", "After"],
         rows: vec![Row::new(&[&subject, key, &limit_text(key, before), &limit_text(key, after)])],
+        warnings: warnings.into_iter().map(warning_sentence).collect(),
         name_to_confirm: after.is_none().then(|| name.unwrap_or("default").to_owned()),
         ..Effect::default()
     })?;

@@ -27,7 +27,7 @@ struct Security<'a> {
     error: Option<String>,
 }
 
-/// An error is shown below the tabs, because each list needs another permission.
+/// A denial is shown below the tabs, because each list needs another permission.
 pub(super) fn page(visit: &Visit, listing: &Listing, tab: &Tab, rows: Result<Vec<Row>, ClientError>) -> Outcome {
     let (status, mut rows, error) = match rows {
         Ok(rows) => (StatusCode::OK, rows, None),
@@ -37,6 +37,9 @@ pub(super) fn page(visit: &Visit, listing: &Listing, tab: &Tab, rows: Result<Vec
         }
         Err(error) => {
             let problem = Problem::from(error);
+            if problem.status.is_server_error() {
+                return Err(problem);
+            }
             (problem.status, Vec::new(), Some(problem.detail))
         }
     };

@@ -21,6 +21,8 @@ use crate::visit::{Outcome, html};
 const FAILURE_DELAY: Duration = Duration::from_secs(1);
 const PLAIN_NOT_TRIED: &str = "The cluster rejected this user name or password with SCRAM. For a PLAIN user, select \
                                PLAIN, which sends the password unencrypted.";
+const NO_SASL: &str = "The cluster's listener does not use SASL, so it accepts no password. Start the console with the \
+                       address of a SASL listener, or without --kafka-auth.";
 
 #[derive(Deserialize, Default)]
 #[serde(default)]
@@ -118,7 +120,9 @@ async fn authenticate(gate: &Gate, attempt: &Attempt) -> Result<Arc<Viewer>, (St
                 let reason: String = error.to_string().shown().chars().take(400).collect();
                 tracing::info!("console: a sign-in failed: {reason}");
             }
-            Err(if !errors.iter().all(is_rejection) {
+            Err(if errors.iter().any(ClientError::is_sasl_disabled) {
+                (StatusCode::BAD_GATEWAY, NO_SASL)
+            } else if !errors.iter().all(is_rejection) {
                 (StatusCode::BAD_GATEWAY, "Cannot connect to the cluster. The console's log has the reason.")
             } else if kafka.skips_plain && attempt.mechanism == AUTOMATIC {
                 (StatusCode::FORBIDDEN, PLAIN_NOT_TRIED)

@@ -1,16 +1,16 @@
 //! Creates, alters and deletes a topic.
 
-use jackdaw_admin::groups;
 use jackdaw_admin::retention::{Scope, deleted_records, may_delete_records, protected};
 use jackdaw_admin::settings::{self, Resource, Setting};
 use jackdaw_admin::topics::{self, id_text};
+use jackdaw_admin::{deleted_topics, groups};
 use jackdaw_client::human::{self, with_unit};
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
-use jackdaw_client::{Client, RESOURCE_TOPIC};
+use jackdaw_client::{Client, ClientError, RESOURCE_TOPIC};
 use jackdaw_commands::topic::create_partitions;
 
 use super::change::{Applied, Change, Effect, Field, Halt, failed_after, invalid};
-use super::deleted_topics::undo_notice;
+use super::deleted_topics::{undelete_link, undo_notice};
 use super::table::Row;
 use crate::show::{Number, Text};
 
@@ -36,7 +36,7 @@ pub(super) async fn create(change: &mut Change) -> Applied {
     if topic.name.is_empty() {
         return Err(invalid("Enter the name of the topic."));
     }
-    let client = change.client().await?;
+    let client = change.client_with_controller().await?;
     let controller = client.controller().await?;
     let results = controller.create_topics(std::slice::from_ref(&topic), TIMEOUT_MS, true).await?;
     for result in results {
@@ -70,7 +70,7 @@ pub(super) async fn alter(change: &mut Change) -> Applied {
     change.form("Alter topic", (&name, &format!("/topics/{}/settings", name.url())), fields)?;
     let set = configs(change.value("configs"))?;
     let reset: Vec<String> = change.value("reset").replace(',', " ").split_whitespace().map(str::to_owned).collect();
-    let client = change.client().await?;
+    let client = change.client_with_controller().await?;
     let topic = client.topic(&name).await?;
     let partitions = count(change.value("partitions"), "number of partitions")?;
     let partitions = partitions.filter(|total| *total as usize != topic.partitions.len());
@@ -115,7 +115,7 @@ pub(super) async fn alter(change: &mut Change) -> Applied {
 
 pub(super) async fn delete(change: &mut Change) -> Applied {
     change.form("Delete topic", ("Topics", "/topics"), Vec::new())?;
-    let (name, client) = (change.parameter("topic").to_owned(), change.client().await?);
+    let (name, client) = (change.parameter("topic").to_owned(), change.client_with_controller().await?);
     let topic = client.topic(&name).await?;
     if topic.internal {
         return Err(invalid(format!("Topic {name} is internal, so the console does not delete it.")));
@@ -123,7 +123,8 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
     check_unprotected(&client, &name).await?;
     let contents = topics::describe(&client, &name).await?.summary;
     let mut warnings = vec!["All records of the topic will be deleted, and so will its committed offsets.".to_owned()];
-    warnings.push(undo_notice(&client).await);
+    let undo = deleted_topics::undo(&client).await;
+    warnings.push(undo_notice(&undo));
     warnings.extend(group_warnings(&client, &name).await);
     change.confirm(Effect {
         summary: format!("Records: {}. Size: {}.", contents.records.grouped(), contents.bytes.size()),
@@ -137,8 +138,14 @@ pub(super) async fn delete(change: &mut Change) -> Applied {
     if topic.id.is_nil() {
         // Apache Kafka before 2.8 has no topic ids.
         controller.delete_topics(&[&name], TIMEOUT_MS).await?.into_iter().try_for_each(|(_, result)| result)?;
-    } else {
-        controller.delete_topic_by_id(topic.id, TIMEOUT_MS).await?;
+    } else if let Err(mut error) = controller.delete_topic_by_id(topic.id, TIMEOUT_MS).await {
+        if let ClientError::Kafka { what, .. } = &mut error {
+            *what = format!("topic {name}");
+        }
+        return Err(error.into());
+    }
+    if undo.is_ok_and(|undo| undo.period_ms.is_some()) {
+        change.offer("Undelete", undelete_link(&id_text(topic.id), &name));
     }
     Ok(format!("Deleted topic {name}."))
 }

@@ -47,7 +47,7 @@ pub(super) async fn set(change: &mut Change) -> Applied {
         return Err(invalid("Enter the name of the user."));
     }
     user::check_name(&name).map_err(|error| invalid(error.to_string()))?;
-    let client = change.client().await?;
+    let client = change.client_with_controller().await?;
     let existing = match user::credentials(&client, Some(&name)).await {
         Err(error) if error.code() == Some(ResponseError::ResourceNotFound) => Vec::new(),
         result => result?,
@@ -93,7 +93,7 @@ pub(super) async fn set(change: &mut Change) -> Applied {
 
 pub(super) async fn delete(change: &mut Change) -> Applied {
     change.form("Delete user", BACK, Vec::new())?;
-    let (name, client) = (change.parameter("name").to_owned(), change.client().await?);
+    let (name, client) = (change.parameter("name").to_owned(), change.client_with_controller().await?);
     let existing = user::credentials(&client, Some(&name)).await?;
     let mut mechanisms = Mechanism::ALL.to_vec();
     mechanisms.retain(|mechanism| existing.iter().any(|it| it.mechanism == mechanism.name()));

@@ -57,7 +57,8 @@ impl Named {
         self.element(|figure| figure.counted(noun))
     }
 
-    fn element(&self, format: impl Fn(&Figure<f64>) -> String) -> Element {
+    /// With any other format.
+    pub(crate) fn element(&self, format: impl Fn(&Figure<f64>) -> String) -> Element {
         let (certainty, explanation) = match self.figure {
             Figure::Exact(_) => ("exact", None),
             Figure::AtLeast(_) => ("at-least", Some("A lower bound: some parts are unknown".to_owned())),
