@@ -6,6 +6,7 @@ mod deletions;
 mod large_state;
 mod messages;
 mod mistakes;
+mod paging;
 mod process;
 mod repetitions;
 mod schemas;

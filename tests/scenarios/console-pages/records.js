@@ -75,7 +75,7 @@ module.exports = async (ui, cluster) => {
   const byTime = (one, other) => JSON.parse(one).ts - JSON.parse(other).ts;
   await check("filter-avro", async () => {
     await search({ filter: "value.stars > 4", columns: "value.text" });
-    assert.deepEqual([await marks(), await page.locator(".record .columns").allTextContents()], [["5"], [MARKUP]]);
+    assert.deepEqual([await marks(), await page.locator(".record .cells").allTextContents()], [["5"], [MARKUP]]);
   });
   run(["topic", "create", "copies", "nested", "-p", "1"]);
   await check("produce-again", async () => {
@@ -99,8 +99,8 @@ module.exports = async (ui, cluster) => {
     await page.waitForURL(/columns=value/);
     await search({ term: "köln", filter: "value..city contains 2 and value.id != 1" });
     await page.goto(page.url());
-    assert.deepEqual([await marks(), await page.locator(".record .columns").allTextContents()], [["2", "2", "Köln"], ["field 2"]]);
-    const [download] = await Promise.all([page.waitForEvent("download"), click("link", "Download")]);
+    assert.deepEqual([await marks(), await page.locator(".record .cells").allTextContents()], [["2", "2", "Köln"], ["field 2"]]);
+    const [download] = await Promise.all([page.waitForEvent("download"), click("button", "Download")]);
     run(["produce", "copies", "--json"], readFileSync(await download.path()));
     assert.equal(JSON.parse(run(["consume", "copies", "-o1", "--exit"])).id, 2);
   });

@@ -3,7 +3,7 @@
 mod text;
 
 use futures_util::future::BoxFuture;
-use jackdaw_admin::records::{self, Extracts, Field, Filter};
+use jackdaw_admin::records::{self, Extracts, Field, Filter, Verdict};
 use jackdaw_client::filter::{Census, Doubt, Failure, FieldFilter, FieldPath, Fields, Reading, Root, Undecoded};
 use jackdaw_client::registry::{Part, Read, Typed};
 use jackdaw_protocol::records::Record;
@@ -186,13 +186,13 @@ fn with_fields<T>(
 }
 
 impl Filter for Contents<'_> {
-    fn matches<'a>(&'a self, record: &'a Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, bool> {
+    fn matches<'a>(&'a self, record: &'a Record<'_>, budget: &'a mut usize) -> BoxFuture<'a, Verdict> {
         Box::pin(async move {
             let (is_match, doubt) = self.judge(record, budget).await;
             if let Some(doubt) = &doubt {
                 self.reader.lock().await.census.count(doubt);
             }
-            is_match
+            Verdict { is_match, is_undecoded: doubt.is_some() }
         })
     }
 

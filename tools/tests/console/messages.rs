@@ -7,7 +7,7 @@ use jackdaw_test_support::requests;
 use super::*;
 
 /// The values on a page of the browser.
-fn values(page: &str) -> Vec<String> {
+pub(super) fn values(page: &str) -> Vec<String> {
     between(page, "<h3>Value", "</code>").iter().map(|rest| between(rest, "<code>", " ")[0].to_owned()).collect()
 }
 
@@ -22,7 +22,7 @@ fn all_values(console: &Console, topic: &str, query: &str) -> Vec<String> {
     }
 }
 
-fn numbered(numbers: impl Iterator<Item = usize>) -> Vec<String> {
+pub(super) fn numbered(numbers: impl Iterator<Item = usize>) -> Vec<String> {
     numbers.map(|number| format!("v{number:03}")).collect()
 }
 
@@ -47,7 +47,30 @@ fn pages_neither_skip_nor_repeat_records_in_either_direction() {
     }
     assert!(all_values(&console, "console-pages", "?key=k").is_empty());
     assert!(console.page("/topics/console-pages/messages?from=time&time=soon").contains("Time: neither a time"));
-    assert_eq!(console.get("/topics/console-pages/messages?partition=3").status, 404);
+}
+
+#[test]
+fn an_empty_offset_is_zero_and_a_missing_partition_keeps_the_form() {
+    let broker = Broker::shared();
+    run(&broker, &["topic", "create", "console-fields", "-p", "3"], "");
+    run(&broker, &["produce", "console-fields"], "first\n");
+    let console = Console::start(&broker, &[]);
+    assert_eq!(all_values(&console, "console-fields", "?from=offset&offset="), ["first"]);
+    let page = console.page("/topics/console-fields/messages?partition=3&key=k1");
+    assert!(page.contains("the topic has partitions 0 to 2, not 3") && page.contains("value=\"k1\""), "{page}");
+    assert_eq!(console.get("/topics/console-absent/messages?partition=3").status, 404);
+}
+
+#[test]
+fn columns_are_suggested_for_a_large_value_until_there_are_eight() {
+    let broker = Broker::shared();
+    run(&broker, &["produce", "console-suggested"], &format!("{{\"padding\":\"{}\",\"id\":1}}\n", "x".repeat(50_000)));
+    let console = Console::start(&broker, &[]);
+    let suggests_id = |columns: usize| {
+        let columns = encoded(&vec!["value.padding"; columns].join(","));
+        console.page(&format!("/topics/console-suggested/messages?columns={columns}")).contains(">value.id</a>")
+    };
+    assert_eq!([0, 7, 8].map(suggests_id), [true, true, false]);
 }
 
 #[test]
@@ -71,7 +94,7 @@ fn the_live_tail_returns_only_new_records() {
     run(&broker, &["produce", "console-tail"], "old\n");
     let console = Console::start(&broker, &[]);
     let first = console.page("/topics/console-tail/messages");
-    let tail = format!("/topics/console-tail/messages?after={}", between(&first, "data-ends=\"", "\"")[0]);
+    let tail = format!("/topics/console-tail/messages{}", paging::link(&first, "data-tail").unwrap());
     assert!(values(&console.page(&tail)).is_empty());
     run(&broker, &["produce", "console-tail"], "new\n");
     assert_eq!(values(&console.page(&tail)), ["new"]);
@@ -187,7 +210,7 @@ fn the_integer_view_shows_and_finds_numbers_and_keeps_text() {
     run(&broker, &["produce", "console-counts", "-p", "0", "--json"], &records.join("\n"));
     let console = Console::start(&broker, &[]);
     let page = console.page("/topics/console-counts/messages?from=beginning&view=integer");
-    assert_eq!(between(&page, "<span class=\"mono\">", "<"), ["word", "1234", "-2", "other"]);
+    assert_eq!(between(&page, " mono\">", "<"), ["word", "1234", "-2", "other"]);
     assert_eq!(found(&console, "console-counts", "integer", "key", "-2"), "1");
     assert_eq!(found(&console, "console-counts", "integer", "term", "123"), "0");
 }
@@ -238,8 +261,8 @@ fn a_download_has_all_matches_in_order_and_can_be_produced_again() {
     };
     run(&broker, &["produce", "console-export", "--json"], &(0..300).map(line).collect::<String>());
     let console = Console::start(&broker, &["--read-only"]);
-    let page = console.page(&format!("/topics/console-export/messages?filter={}", encoded("value.id >= 100")));
-    let query = between(&page, "messages.jsonl", "\"")[0].replace("&#38;", "&");
+    let query = format!("?filter={}", encoded("value.id >= 100"));
+    let page = console.page(&format!("/topics/console-export/messages{query}"));
     let lines = joined(&console.page(&format!("/topics/console-export/messages.jsonl{query}")));
     run(&broker, &["produce", "console-import", "--json"], &lines);
     let read = |topic, offset| run(&broker, &["consume", topic, "-e", "-o", offset, "-f", "%K %s %h %T\\n"], "").out;

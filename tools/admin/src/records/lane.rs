@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use bytes::Bytes;
-use jackdaw_client::consumer::start::Start;
+use jackdaw_client::consumer::range;
 use jackdaw_client::{ClientError, Committed};
 use jackdaw_protocol::records::{self, Batch};
 
 use super::shortlist::{Rank, Shortlist};
-use super::{Extracts, Field, Record, Scan};
+use super::{Extracts, Field, OpenTransaction, Record, Scan, Verdict};
 
 /// The decompressed size limit of one batch.
 const MAX_DECOMPRESSED: usize = 64 << 20;
@@ -25,8 +25,13 @@ const MAX_HEADER_BYTES: usize = 256 << 10;
 
 pub(super) struct Lane {
     pub(super) partition: i32,
+    /// Where the scan began.
+    pub(super) origin: i64,
+    /// Whether there are offsets on the other side of `origin`.
+    pub(super) has_previous: bool,
     /// The last stable offset.
     pub(super) end: i64,
+    pub(super) open_transaction: Option<OpenTransaction>,
     /// The number of offsets that were unscanned at first.
     pub(super) offsets: i64,
     /// The number of responses that had records for this lane.
@@ -38,21 +43,49 @@ pub(super) struct Lane {
     is_backward: bool,
     /// The number of offsets that the next backward fetch tries to cover.
     window: i64,
-    /// The offsets of the matching records, in the order of the scan.
-    found: VecDeque<i64>,
+    /// The matching records, in the order of the scan.
+    found: VecDeque<Found>,
     /// The [`Rank::time`] of the last of them.
-    time: i64,
+    pub(super) time: i64,
+    /// The same for all records that were scanned, whether they match or not.
+    reached: Option<i64>,
+    /// The number of scanned records that the filter could not decode.
+    undecoded: u64,
     empty_responses: u32,
 }
 
+struct Found {
+    offset: i64,
+    /// [`Lane::undecoded`] before this record.
+    undecoded: u64,
+}
+
+/// The [`Rank::time`] up to which every lane has scanned, so that no later page has an earlier record if timestamps ascend.
+/// There is no limit if some lane has not reached any record: waiting for more lanes than one budget covers would never end.
+pub(super) fn horizon(lanes: &[Lane], scan: &Scan<'_>, shortlist: &Shortlist) -> i64 {
+    let unfinished = lanes.iter().filter(|lane| scan.keeps_order && lane.needs_more(shortlist));
+    unfinished.map(|lane| lane.reached).min().flatten().unwrap_or(i64::MAX)
+}
+
 impl Lane {
-    pub(super) fn new(partition: i32, offsets: Range<i64>, scan: &Scan<'_>) -> Lane {
-        let is_backward = scan.start == Start::End;
-        let resume = scan.resume.get(&partition).filter(|_| is_backward);
-        let unscanned = offsets.start..resume.map_or(offsets.end, |resume| offsets.end.min(*resume));
+    pub(super) fn new(partition: i32, range: range::Range, high_watermark: i64, scan: &Scan<'_>) -> Lane {
+        let range::Range { first, offset: origin, end } = range;
+        let (is_backward, until) = (scan.is_backward, scan.until(partition));
+        let (unscanned, has_previous) = match is_backward {
+            true => (until.map_or(first, |until| until.max(first))..origin.min(end), origin < end),
+            false => (origin..until.map_or(end, |until| until.min(end)), origin > first),
+        };
+        let hidden_offsets = high_watermark.saturating_sub(end);
         Lane {
             partition,
-            end: offsets.end,
+            origin,
+            has_previous,
+            end,
+            open_transaction: (hidden_offsets > 0).then_some(OpenTransaction {
+                partition,
+                offset: end,
+                hidden_offsets,
+            }),
             offsets: unscanned.end.saturating_sub(unscanned.start).max(0),
             fetches: 0,
             largest_batch: 0,
@@ -62,6 +95,8 @@ impl Lane {
             window: scan.limit.max(1) as i64,
             found: VecDeque::new(),
             time: i64::MIN,
+            reached: None,
+            undecoded: 0,
             empty_responses: 0,
         }
     }
@@ -71,8 +106,18 @@ impl Lane {
     }
 
     /// Whether another fetch could change the page.
-    pub(super) fn needs_more(&self, scan: &Scan<'_>) -> bool {
-        self.error.is_none() && !self.unscanned.is_empty() && self.found.len() < scan.limit
+    pub(super) fn needs_more(&self, shortlist: &Shortlist) -> bool {
+        self.error.is_none() && !self.unscanned.is_empty() && shortlist.accepts(self.rank())
+    }
+
+    /// The lowest rank that the next match can have.
+    fn rank(&self) -> Rank {
+        let partition = if self.is_backward { self.partition.saturating_neg() } else { self.partition };
+        Rank { time: self.time, partition, index: self.found.len() }
+    }
+
+    fn rank_time(&self, timestamp: i64) -> i64 {
+        if self.is_backward { timestamp.saturating_neg() } else { timestamp }
     }
 
     /// Whether a later page could have records of this lane.
@@ -95,11 +140,16 @@ impl Lane {
     /// The position after the records that were taken.
     pub(super) fn resume_at(&self) -> i64 {
         match (self.found.front(), self.is_backward) {
-            (Some(&offset), true) => offset + 1,
-            (Some(&offset), false) => offset,
+            (Some(found), true) => found.offset + 1,
+            (Some(found), false) => found.offset,
             (None, true) => self.unscanned.end,
             (None, false) => self.unscanned.start,
         }
+    }
+
+    /// The number of records before [`Lane::resume_at`] that the filter could not decode.
+    pub(super) fn undecoded(&self) -> u64 {
+        self.found.front().map_or(self.undecoded, |found| found.undecoded)
     }
 
     /// The number of offsets that are left for later pages.
@@ -202,43 +252,48 @@ impl Lane {
         let decoded = records::records(batch, MAX_DECOMPRESSED).map_err(|error| corrupt(&error))?;
         *budget = budget.saturating_sub(decoded.body().len().saturating_sub(batch.size_in_bytes()));
         let wanted = scan.limit - self.found.len();
-        let mut matches = VecDeque::new();
+        // Each match has the number of the batch's undecoded records before it, and including it.
+        let (mut matches, mut undecoded) = (VecDeque::new(), 0);
         for record in &decoded {
             let record = record.map_err(|error| corrupt(&error))?;
             let is_full = !self.is_backward && matches.len() >= wanted;
             if is_full || !self.unscanned.contains(&decoded.offset(&record)) {
                 continue;
             }
-            if let Some(filter) = scan.filter
-                && !filter.matches(&record, budget).await
-            {
-                continue;
-            }
-            if self.is_backward {
-                matches.push_front(record);
+            self.reached = self.reached.max(Some(self.rank_time(decoded.timestamp(&record))));
+            let Verdict { is_match, is_undecoded } = match scan.filter {
+                Some(filter) => filter.matches(&record, budget).await,
+                None => Verdict { is_match: true, is_undecoded: false },
+            };
+            let before = undecoded;
+            undecoded += u64::from(is_undecoded);
+            if is_match && self.is_backward {
+                matches.push_front((record, before, undecoded));
                 matches.truncate(wanted);
-            } else {
-                matches.push_back(record);
+            } else if is_match {
+                matches.push_back((record, before, undecoded));
             }
         }
-        for record in matches {
-            let offset = decoded.offset(&record);
-            match self.is_backward {
-                true => self.unscanned.end = offset,
-                false => self.unscanned.start = offset + 1,
-            }
-            let (timestamp, limit) = (decoded.timestamp(&record), scan.max_field_bytes);
-            self.time = self.time.max(if self.is_backward { timestamp.saturating_neg() } else { timestamp });
-            let partition = self.partition;
-            let rank = Rank { time: self.time, partition, index: self.found.len() };
-            if shortlist.accepts(rank) {
+        let earlier = self.undecoded;
+        for (record, before, including) in matches {
+            let (offset, timestamp) = (decoded.offset(&record), decoded.timestamp(&record));
+            let (before, including) = if self.is_backward {
+                self.unscanned.end = offset;
+                (undecoded - including, undecoded - before)
+            } else {
+                self.unscanned.start = offset + 1;
+                (before, including)
+            };
+            self.time = self.time.max(self.rank_time(timestamp));
+            if shortlist.accepts(self.rank()) {
+                let is_log_append_time = batch.header().is_log_append_time();
                 let extracts = match scan.filter {
                     Some(filter) => filter.extract(&record, budget).await,
                     None => Extracts::default(),
                 };
+                let (partition, limit) = (self.partition, scan.max_field_bytes);
                 let (headers, omitted_headers) = headers(&record, limit.min(MAX_HEADER_BYTES));
                 let [key, value] = [record.key, record.value].map(|bytes| bytes.map(|bytes| field(bytes, limit)));
-                let is_log_append_time = batch.header().is_log_append_time();
                 let record = Record {
                     partition,
                     offset,
@@ -250,9 +305,13 @@ impl Lane {
                     is_log_append_time,
                     extracts,
                 };
-                shortlist.insert(rank, record);
+                shortlist.insert(self.rank(), record);
             }
-            self.found.push_back(offset);
+            self.found.push_back(Found { offset, undecoded: earlier + before });
+            self.undecoded = earlier + including;
+        }
+        if self.found.len() < scan.limit {
+            self.undecoded = earlier + undecoded;
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ use super::Record;
 pub(super) struct Rank {
     /// The largest timestamp of the lane up to this record. A backward scan negates the timestamps.
     pub(super) time: i64,
+    /// A backward scan negates it too, so that it finds the same order in reverse.
     pub(super) partition: i32,
     /// The number of records that the lane found before this one.
     pub(super) index: usize,
@@ -44,7 +45,8 @@ impl Shortlist {
         }
     }
 
-    pub(super) fn into_records(self) -> Vec<Record> {
-        self.records.into_values().collect()
+    /// The records up to this [`Rank::time`].
+    pub(super) fn into_records(self, horizon: i64) -> Vec<Record> {
+        self.records.into_iter().take_while(|(rank, _)| rank.time <= horizon).map(|(_, record)| record).collect()
     }
 }

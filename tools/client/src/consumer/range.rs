@@ -8,6 +8,8 @@ use crate::{Client, ClientError, EARLIEST, LATEST};
 /// Where reading of a partition begins, and where the records end that are there now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Range {
+    /// The log start offset.
+    pub first: i64,
     pub offset: i64,
     pub end: i64,
 }
@@ -32,13 +34,13 @@ pub async fn find(
         false => client.list_offsets_at(leader, topic, &times, isolation, &mut timed).await,
     };
     let range = |(&index, &start): (&i32, &Start)| {
-        let end = *bounds.ends.get(&index).filter(|_| bounds.starts.contains_key(&index))?;
+        let (first, end) = (*bounds.starts.get(&index)?, *bounds.ends.get(&index)?);
         let offset = match (start, timed.get(&index)) {
             (Start::Time(_), None) => return None,
             (_, Some(&offset)) if offset >= 0 => offset,
             _ => bounds.place(index, start),
         };
-        Some((index, Range { offset, end }))
+        Some((index, Range { first, offset, end }))
     };
     (starts.iter().filter_map(range).collect(), first.and(last).and(by_time))
 }
