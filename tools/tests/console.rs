@@ -3,6 +3,7 @@
 mod changes;
 mod connections;
 mod deletions;
+mod filters;
 mod large_state;
 mod messages;
 mod mistakes;

@@ -1,6 +1,7 @@
 //! `jackdaw schema`. `records` covers `produce` and `consume` with schemas, and `connection` the registry client.
 
 mod connection;
+mod filters;
 mod records;
 
 use jackdaw_test_support::{Options, ports};

@@ -120,10 +120,10 @@ fn the_produce_form_selects_the_subjects_of_its_topic() {
 #[test]
 fn records_and_the_produce_form_work_while_the_registry_does_not_respond() {
     let (broker, silent) = (Broker::shared(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
-    run(&broker, &["produce", "console-outage"], &"\0\0\0\0\x01tea\n".repeat(20));
+    run(&broker, &["produce", "console-outage"], &"\0\0\0\0\x01tea\n\0\0\0\0\x01egg\n".repeat(20));
     let console = Console::start(&broker, &["--schema-registry", &format!("http://{}", silent.local_addr().unwrap())]);
     let page = console.page("/topics/console-outage/messages?term=tea");
-    assert!(page.contains("not searched completely") && page.matches("<h3>Value").count() == 20, "{page}");
+    assert!(page.contains("20 records could not be decoded") && page.matches("<h3>Value").count() == 20, "{page}");
     console.get("/topics/console-outage/produce").assert(200, "Cannot check whether this topic has a schema");
 }
 

@@ -1,7 +1,8 @@
 """verdicts.py JACKDAW BOOTSTRAP REGISTRY CONSOLE SEED CONDITIONS: see tests/scenarios/filter-verdicts.
 
-Confluent's serializers write random records. Google's protobuf, fastavro and Python's json read them back, and each record becomes
-a dict from a filter's path to the Python objects there. Python's own operators then decide which records a condition matches.
+Confluent's serializers write random records. Google's protobuf, fastavro and Python's json read them back,
+and each record becomes a dict from a filter's path to the Python objects there. Python's own operators then decide
+which records a condition matches.
 """
 
 import json
@@ -11,7 +12,7 @@ import subprocess
 import sys
 import urllib.parse
 import urllib.request
-from datetime import UTC, date, datetime, time, timedelta, timezone
+from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 
@@ -27,7 +28,15 @@ JACKDAW, BOOTSTRAP, REGISTRY, CONSOLE = sys.argv[1:5]
 SEED, CONDITIONS = int(sys.argv[5]), int(sys.argv[6])
 RECORDS = 40
 OPERATORS = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+UTC = timezone.utc
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+SINGLE_VALUES = {
+    "google.protobuf.Timestamp": lambda message: message.ToDatetime(UTC),
+    "google.protobuf.Duration": lambda message: message.ToTimedelta(),
+    "google.protobuf.Int32Value": lambda message: message.value,
+    "google.type.Date": lambda message: date(message.year, message.month, message.day),
+    "google.type.Decimal": lambda message: Decimal(message.value),
+}
 rng = random.Random(SEED)
 
 
@@ -133,22 +142,13 @@ def new_json():
 
 def parse_json(data, _context):
     record = json.loads(data, parse_float=Decimal)
-    return record | {"created": datetime.fromisoformat(record["created"])}
+    return record | {"created": datetime.fromisoformat(record["created"].replace("Z", "+00:00"))}
 
 
 def from_protobuf(message):
     """A field is absent only if the library reports that."""
-    match message.DESCRIPTOR.full_name:
-        case "google.protobuf.Timestamp":
-            return message.ToDatetime(UTC)
-        case "google.protobuf.Duration":
-            return message.ToTimedelta()
-        case "google.protobuf.Int32Value":
-            return message.value
-        case "google.type.Date":
-            return date(message.year, message.month, message.day)
-        case "google.type.Decimal":
-            return Decimal(message.value)
+    if convert := SINGLE_VALUES.get(message.DESCRIPTOR.full_name):
+        return convert(message)
 
     def single(field, value):
         if field.enum_type:
@@ -183,23 +183,20 @@ def iso(value):
     return text.replace("+00:00", one_of("Z", "+00:00"))
 
 
-def spell(value, raw_times):
+def spell(value, raw_unit):
     """One of the literals for a value."""
-    match value:
-        case bool() | str():
-            return json.dumps(value)
-        case datetime() if raw_times and not rng.randrange(4):
-            return str((value - EPOCH) // raw_times)
-        case datetime() if value.tzinfo:
-            return iso(value)
-        case datetime():
-            return f'"{value}"'
-        case date() | time():
-            return value.isoformat()
-        case timedelta():
-            return f"{value.total_seconds()}s"
-        case float():
-            return one_of(repr(value), f"{value:.17g}")
+    if isinstance(value, (bool, str)):
+        return json.dumps(value)
+    if raw_unit and not rng.randrange(4):
+        return str((value - EPOCH) // raw_unit)
+    if isinstance(value, datetime):
+        return iso(value) if value.tzinfo else f'"{value}"'
+    if isinstance(value, (date, time)):
+        return value.isoformat()
+    if isinstance(value, timedelta):
+        return f"{value.total_seconds()}s"
+    if isinstance(value, float):
+        return one_of(repr(value), f"{value:.17g}")
     return one_of(str(value), f"{Decimal(value):e}", f"{Decimal(value):.60f}")
 
 
@@ -207,7 +204,7 @@ def new_condition(records, raw_times):
     """Returns its text, and its test of a record."""
     path = rng.choice(sorted({path for record in records for path in record}))
     value = rng.choice([value for record in records for value in record.get(path, [])])
-    if isinstance(value, dict | list) or not rng.randrange(8):
+    if isinstance(value, (dict, list)) or not rng.randrange(8):
         return f"{path} exists", lambda record: path in record
     name = one_of("=", "!=") if isinstance(value, bool) else one_of("=", "!=", *OPERATORS)
     text = f"{path} {name} {spell(value, raw_times.get(path))}"

@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use jackdaw_schemas::{Format, Schema};
+
 use super::*;
 
 const ORDER: &str = r#"{"id": 9007199254740993, "total": 12.5, "zip": "01234", "paid": true, "note": null, "<b> c": "x y",
@@ -96,4 +98,117 @@ fn an_excerpt_has_the_match_in_its_own_spelling() {
     ));
     let (before, after) = (format!("…{}", "İ".repeat(40)), format!("{}…", "x".repeat(60)));
     assert_eq!(excerpts, [Excerpt { label: "value".to_owned(), before, matched: "NeedLE".to_owned(), after }]);
+}
+
+fn plain(json: &str) -> Fields<'_> {
+    Fields::new(None, Some(json.as_bytes()), &[])
+}
+
+fn column(path: &str, fields: &Fields<'_>) -> String {
+    fields.text(&FieldPath::parse_list(path).unwrap()[0], 200).unwrap_or_default()
+}
+
+#[test]
+fn numbers_keep_their_digits_and_compare_exactly() {
+    let record = plain(r#"{"id": 123456789012345678901234567890, "all": [12.50, -0.0, 901.5260301538721, -1E+400]}"#);
+    assert_eq!(
+        column("value", &record),
+        r#"{"id":123456789012345678901234567890,"all":[12.50,-0.0,901.5260301538721,-1E+400]}"#
+    );
+    for (accepted, rejected) in [
+        ("value.id = 123456789012345678901234567890", "value.id = 123456789012345678901234567891"),
+        ("value.all[0] = +.125e2", "value.all[0] >= 12.500000000000000001"),
+        ("value.all[1] = 0", "value.all[1] < 0"),
+        ("value.all[2] = 901.5260301538721", "value.all[2] != 901.5260301538721"),
+        ("value.all[3] < -9e399", "value.all[3] < -2e400"),
+    ] {
+        assert!(holds(accepted, &record) && !holds(rejected, &record), "{accepted}");
+    }
+    assert!(holds("key = -2 and value > 255", &Fields::new(Some(b"\xff\xfe"), Some(b"\0\0\x01\0"), &[])));
+}
+
+#[test]
+fn times_compare_as_instants_in_any_spelling() {
+    let record = plain(r#"{"at": "2027-01-01T01:00:00.5+01:00", "never": "9999-12-31T23:59:59Z"}"#);
+    assert!(holds("value.at = 2027-01-01T00:00:00.500Z and value.at < '2027-01-01 00:01'", &record));
+    assert!(holds("value.at > 2027-01-01 and value.at > 2026-12 and value.never = 9999-12-31T22:59:59-01:00", &record));
+    assert!(!holds("value.at > 2027-01-01T00:30:00Z", &record));
+}
+
+#[test]
+fn indexes_and_slices_select_as_in_the_standard() {
+    let record = plain("[0, 1, 2, 3, 4]");
+    for (path, expected) in [
+        ("[-1]", "4"),
+        ("[-6]", ""),
+        ("[ 1 : 3 ]", "1, 2"),
+        ("[-2:]", "3, 4"),
+        ("[:99:2]", "0, 2, 4"),
+        ("[3:1]", ""),
+        ("[::0]", ""),
+        ("[::-2]", "4, 2, 0"),
+        ("[3:0:-1]", "3, 2, 1"),
+        ("[9223372036854775807:-9223372036854775808:-9223372036854775808]", "4"),
+    ] {
+        assert_eq!(column(&format!("value{path}"), &record), expected, "{path}");
+    }
+}
+
+#[test]
+fn json_that_is_too_deep_or_invalid_is_text() {
+    for text in ["[".repeat(100_000) + &"]".repeat(100_000), r#"[{"a" 1}]"#.to_owned()] {
+        assert!(holds("value contains [", &plain(&text)) && !holds("value[0] exists", &plain(&text)));
+    }
+}
+
+/// The value of a record that is written with a schema.
+fn decoded(format: Format, schema: &str, json: &str) -> [Reading; 2] {
+    let schema = Schema::parse(format, schema, &[]).unwrap();
+    [Reading::Raw, Reading::Decoded(schema.decode_typed(&[0], &schema.encode(&[0], json).unwrap()).unwrap())]
+}
+
+#[test]
+fn protobuf_columns_have_defaults_dates_and_decimals() {
+    let schema = r#"syntax = "proto3"; import "confluent/type/decimal.proto"; import "google/type/timeofday.proto";
+        message Order { message Item { int32 count = 1; } repeated Item items = 1; optional bool is_gift = 2;
+        confluent.type.Decimal price = 3; google.type.TimeOfDay opens = 4; }"#;
+    let json = r#"{"items": [{}, {"count": 5}], "price": {"value": "BOI=", "scale": 2}, "opens": {"hours": 9}}"#;
+    let readings = decoded(Format::Protobuf, schema, json);
+    let record = plain("").with_readings(&readings);
+    assert_eq!(record.paths(9), ["value.items[*].count", "value.price", "value.opens"]);
+    let columns = ["items[*].count", "is_gift", "price", "opens"].map(|path| column(&format!("value.{path}"), &record));
+    assert_eq!(columns, ["0, 5", "", "12.50", "09:00:00"]);
+    assert!(holds("value.price = 12.5 and value.price.scale = 2 and value.opens < 10:00", &record));
+}
+
+#[test]
+fn an_avro_time_is_also_its_number_and_a_branch_may_be_named() {
+    let schema = r#"{"type": "record", "name": "Order", "fields": [
+        {"name": "at", "type": ["int", {"type": "long", "logicalType": "timestamp-millis"}]},
+        {"name": "far", "type": {"type": "int", "logicalType": "date"}}]}"#;
+    let readings = decoded(Format::Avro, schema, r#"{"at": {"long": 1500}, "far": 2000000000}"#);
+    let record = plain("").with_readings(&readings);
+    assert_eq!(["value.at", "value.far"].map(|path| column(path, &record)), ["1970-01-01T00:00:01.5Z", "2000000000"]);
+    assert!(holds("value.at = 1970-01-01T00:00:01.500Z and value.at.long = 1500 and value.at = '1500'", &record));
+    assert!(holds("value contains 1500 and value contains 1970-01 and value.far > 9999-12-31", &record));
+}
+
+/// How many of these keys are counted as undecoded without a registry.
+fn undecoded(keys: impl Iterator<Item = Vec<u8>>) -> u64 {
+    let mut census = Census::default();
+    for key in keys {
+        let reading = census.not_decoded(Part::Key, &key, None, |_| Failure::Undecodable(String::new()));
+        reading.doubt().into_iter().for_each(|doubt| census.count(doubt));
+    }
+    census.undecoded().map_or(0, |it| it.count)
+}
+
+#[test]
+fn only_data_with_schemas_counts_as_undecoded() {
+    let framed = |id: u32| [&[0], &id.to_be_bytes()[..], b"data"].concat();
+    let random = || (1..1000u128).map(|it| it.wrapping_mul(u128::MAX / 1009).to_be_bytes().repeat(2));
+    assert_eq!(undecoded([framed(7), b"text".to_vec()].into_iter().cycle().take(10)), 5);
+    assert_eq!(undecoded(random().chain([framed(7)])), 0);
+    assert_eq!(undecoded((0..9).map(|it: i64| (1_800_000_000_000 + it).to_be_bytes().to_vec())), 0);
+    assert_eq!(undecoded((0..1000).map(framed)), 0);
 }
