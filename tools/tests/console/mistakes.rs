@@ -50,7 +50,7 @@ fn an_invalid_address_gets_an_error_page_that_is_not_retried() {
 fn a_denied_deletion_names_its_topic() {
     let broker = with_authorizer().set("allow.everyone.if.no.acl.found", "true").start();
     run(&broker, &["topic", "create", "orders"], "");
-    let allow = "acl add --topic orders --allow-principal User:ANONYMOUS --operation read";
+    let allow = "acl add --topic orders --cluster --allow-principal User:ANONYMOUS --operation describe";
     run(&broker, &Vec::from_iter(allow.split(' ')), "");
     let (console, path) = (Console::start(&broker, &[]), "/topics/orders/delete");
     console.confirm(path, &console.page(path), &[("confirm", "orders")]).assert(403, "topic orders: ");
