@@ -3,6 +3,7 @@
 mod changes;
 mod connections;
 mod deletions;
+mod figures;
 mod filters;
 mod large_state;
 mod messages;
@@ -13,6 +14,7 @@ mod repetitions;
 mod schemas;
 mod security;
 mod states;
+mod tables;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;

@@ -31,7 +31,7 @@ use jackdaw_client::{Client, ClientError};
 
 use facts::{Facts, Source};
 use finding::Severity;
-pub use finding::{Diagnosis, Finding, Outcome};
+pub use finding::{Diagnosis, Finding, Outcome, Verdict};
 
 type Run = fn(&Facts) -> Vec<Finding>;
 
@@ -88,7 +88,7 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis, ClientError> {
 }
 
 fn examine(facts: &Facts) -> Diagnosis {
-    let mut diagnosis = Diagnosis::default();
+    let mut diagnosis = Diagnosis { problems: crate::health::problems(&facts.status), ..Diagnosis::default() };
     for &(name, run, sources) in CHECKS {
         let (advice, findings): (Vec<_>, Vec<_>) =
             run(facts).into_iter().partition(|it| it.severity == Severity::Advice);

@@ -14,12 +14,16 @@ use jackdaw_client::{Client, ClientError, retry_while_loading};
 use jackdaw_protocol::messages::ListGroupsRequest;
 use serde::Serialize;
 
+use crate::figure::Figure;
 use crate::survey::{Cause, Survey, Unknown};
 use find::{Found, GroupType};
 use lag::GroupLag;
 
 /// The topic that stores the groups.
 pub(crate) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
+/// What is unknown if groups are missing from a result.
+const ALL_GROUPS: &str = "all groups";
+const SOME_STATES: &str = "the state of some groups";
 
 /// The groups that the principal may describe, by name.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -55,6 +59,24 @@ pub struct Groups {
     pub unknown: Vec<Unknown>,
 }
 
+impl Groups {
+    /// The number of groups.
+    pub fn count(&self) -> Figure<usize> {
+        Figure::Exact(self.groups.len()).at_least_unless(self.is_complete())
+    }
+
+    /// The total lag of the groups that have an offset or an assignment.
+    pub fn lag(&self) -> Figure<i64> {
+        let reading = self.groups.iter().filter(|group| group.is_partial || !group.offsets.is_empty());
+        Figure::sum(reading.map(GroupLag::lag)).at_least_unless(self.is_complete())
+    }
+
+    /// Whether it has every group that the principal may describe.
+    pub fn is_complete(&self) -> bool {
+        !self.unknown.iter().any(|unknown| [ALL_GROUPS, SOME_STATES].contains(&unknown.what.as_str()))
+    }
+}
+
 /// The names, types and states of all groups. Waits for slow brokers.
 pub async fn list(client: &Client) -> Result<GroupList, ClientError> {
     let survey = Survey::patient(client);
@@ -66,7 +88,7 @@ async fn listed(survey: &Survey<'_>, waits: bool) -> Result<Vec<ListedGroup>, Cl
     let (nodes, lost) = survey.client.coordinators(CONSUMER_OFFSETS).await?;
     if lost > 0 {
         let reason = format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed");
-        survey.note(Unknown::because("all groups", Cause::Unavailable, reason));
+        survey.note(Unknown::because(ALL_GROUPS, Cause::Unavailable, reason));
     }
     let mut listed = BTreeMap::new();
     // A broker lists the groups that it coordinates.
@@ -83,7 +105,7 @@ async fn listed(survey: &Survey<'_>, waits: bool) -> Result<Vec<ListedGroup>, Cl
             Ok(groups) => groups,
             Err(error) => {
                 let reason = format!("the {what} are not listed: {error}");
-                survey.note(Unknown { reason, ..Unknown::new("all groups", &error) });
+                survey.note(Unknown { reason, ..Unknown::new(ALL_GROUPS, &error) });
                 continue;
             }
         };
@@ -147,7 +169,7 @@ async fn find_listed(survey: &Survey<'_>, listed: &[ListedGroup]) -> Vec<Found> 
             Err(error) => errors.push(error),
         }
     }
-    survey.failed_many("the state of some groups", &errors);
+    survey.failed_many(SOME_STATES, &errors);
     found
 }
 

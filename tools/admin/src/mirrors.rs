@@ -1,8 +1,10 @@
 //! Mirrors with their progress (DescribeMirrors). Every broker has the states, and the progress of the partitions that
-//! it leads. `change` alters a mirror, and `verify` compares it with its source.
+//! it leads. `condition` decides whether it is copying, `change` alters it, and
+//! `verify` compares it with its source.
 
 pub mod change;
 mod compare;
+pub mod condition;
 pub mod verify;
 
 use std::collections::BTreeMap;
@@ -311,7 +313,8 @@ pub struct Membership {
 /// The mirror topics by name, as any one broker knows them.
 pub async fn memberships(client: &Client) -> Result<BTreeMap<String, Membership>, ClientError> {
     let mut found = BTreeMap::new();
-    for mirror in checked(client.ask(&DescribeMirrorsRequest::default()).await?)?.mirrors {
+    let describe = async { checked(client.ask(&DescribeMirrorsRequest::default()).await?) };
+    for mirror in client.unless_denied::<DescribeMirrorsRequest, _>("", describe).await?.mirrors {
         for topic in mirror.topics.iter().map(MirrorTopic::new) {
             let (name, read_only) = (mirror.name.to_string(), !topic.is(MirrorState::Stopped));
             found.insert(topic.name, Membership { name, state: topic.state, read_only, reason: topic.reason });

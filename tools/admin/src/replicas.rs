@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::{Client, ClientError, Topic};
-use jackdaw_protocol::messages::ListPartitionReassignmentsResponse;
+use jackdaw_protocol::messages::{ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse};
 
 use crate::survey::TIMEOUT;
 use crate::{elections, liveness};
@@ -59,8 +59,8 @@ impl Adding {
             return Ok(Adding::default());
         }
         let side = client.for_controller().await;
-        let listed = liveness::of_controller_within(TIMEOUT, || elections::with_reassignments(&side, None)).await?;
-        Ok(Adding::new(&listed.0))
+        let list = liveness::of_controller_within(TIMEOUT, || elections::with_reassignments(&side, None));
+        Ok(Adding::new(&client.unless_denied::<ListPartitionReassignmentsRequest, _>("", list).await?.0))
     }
 
     /// The number of partitions that are being reassigned.

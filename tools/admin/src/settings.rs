@@ -7,6 +7,7 @@ use jackdaw_client::configs::{describe_request, described};
 use jackdaw_client::{
     Client, ClientError, RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name,
 };
+use jackdaw_protocol::messages::DescribeConfigsRequest;
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use serde::Serialize;
 
@@ -152,16 +153,24 @@ pub(crate) async fn described_topics(
     names: &[&str],
     keys: &[&str],
 ) -> BTreeMap<String, Vec<DescribeConfigsResourceResult>> {
+    let (mut allowed, mut found, mut errors) = (Vec::new(), BTreeMap::new(), Vec::new());
+    for &name in names {
+        match survey.client.denial::<DescribeConfigsRequest>(name) {
+            Some(error) => errors.push(error),
+            None => allowed.push(name),
+        }
+    }
     let requests: Vec<_> =
-        names.chunks(TOPICS_PER_REQUEST).map(|names| describe_request(RESOURCE_TOPIC, names, Some(keys))).collect();
+        allowed.chunks(TOPICS_PER_REQUEST).map(|names| describe_request(RESOURCE_TOPIC, names, Some(keys))).collect();
     let responses = join_all(requests.iter().map(|request| survey.client.ask(request))).await;
-    let (mut found, mut errors) = (BTreeMap::new(), Vec::new());
     for response in responses {
         for result in response.map_err(|error| errors.push(error)).into_iter().flat_map(|it| it.results) {
             let name = result.resource_name.to_string();
             if result.error_code != 0 {
                 let what = resource_name(RESOURCE_TOPIC, &name);
-                errors.push(ClientError::kafka(what, result.error_code, result.error_message.as_deref()));
+                let error = ClientError::kafka(what, result.error_code, result.error_message.as_deref());
+                survey.client.note_denial::<DescribeConfigsRequest>(&name, &error);
+                errors.push(error);
                 continue;
             }
             found.insert(name, result.configs);
@@ -178,7 +187,8 @@ pub(crate) async fn of_brokers(survey: &Survey<'_>, brokers: &[i32], keys: &[&st
     let describe = |id: i32| async move {
         let (name, what) = (id.to_string(), format!("broker {id}"));
         let request = describe_request(RESOURCE_BROKER, &[&name], Some(keys));
-        let configs = survey.send(id, &request).await.and_then(|response| described(&what, response));
+        let send = async { described(&what, survey.send(id, &request).await?) };
+        let configs = survey.client.unless_denied::<DescribeConfigsRequest, _>(&what, send).await;
         let configs = configs.inspect_err(|error| survey.failed(format!("the configs of {what}"), error));
         Some((id, Values::new(configs.ok()?)))
     };

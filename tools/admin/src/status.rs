@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jackdaw_client::{Client, ClientError, Partition};
+use jackdaw_protocol::messages::DescribeQuorumRequest;
 use serde::Serialize;
 
 use crate::disks::{self, Disk};
+use crate::figure::Figure;
 use crate::members::{self, Members};
 use crate::nodes::{self, NodeStats};
 use crate::offsets::Topics;
@@ -53,6 +55,22 @@ impl Status {
     /// Whether leaders, ISRs and the states of brokers are only the last known ones, because no controller updates them.
     pub fn is_stale(&self) -> bool {
         self.controller < 0
+    }
+
+    /// The number of under-replicated partitions.
+    pub fn under_replicated(&self) -> Figure<usize> {
+        self.trouble_count(self.under_replicated)
+    }
+
+    /// The number of partitions without a leader.
+    pub fn offline(&self) -> Figure<usize> {
+        self.trouble_count(self.without_leader)
+    }
+
+    /// A count of partitions in trouble is incomplete until a silent broker is fenced.
+    fn trouble_count(&self, count: usize) -> Figure<usize> {
+        let all_respond = self.nodes.iter().all(|node| node.silent.is_none());
+        Figure::Exact(count).at_least_unless(all_respond).stale_if(self.is_stale())
     }
 
     /// Why the quorum and the reassignments are unknown, if they are.
@@ -158,8 +176,10 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
     let troubled: BTreeSet<&str> = status.troubled.iter().map(|it| it.topic.as_str()).collect();
     let troubled = Vec::from_iter(troubled);
     let side = client.for_controller().await;
+    let patience = if silent.is_empty() { patience } else { TIMEOUT };
+    let controller = liveness::of_controller_within(patience, || of_controller(&side));
     let (controller, mut disks, mut stats, configs) = tokio::join!(
-        liveness::of_controller_within(if silent.is_empty() { patience } else { TIMEOUT }, || of_controller(&side)),
+        client.unless_denied::<DescribeQuorumRequest, _>("", controller),
         disks::describe(survey, &active, None),
         nodes::describe(survey, &active, false),
         settings::of_topics(survey, &troubled, &[MIN_ISR]),

@@ -1,13 +1,13 @@
 //! Requests to several brokers with a short timeout, and the record of what they left unknown.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use jackdaw_client::{ANSWER_TIMEOUT, Client, ClientError, Connection};
-use jackdaw_protocol::messages::{Request, ResponseError};
+use jackdaw_protocol::messages::{self, Request};
 use parking_lot::Mutex;
 use serde::Serialize;
 
@@ -45,14 +45,7 @@ impl Unknown {
                 (Cause::Unsupported, format!("the broker does not support {api}"))
             }
             (ClientError::Unsupported { .. }, _) => (Cause::Unsupported, error.to_string()),
-            (
-                _,
-                Some(
-                    ResponseError::ClusterAuthorizationFailed
-                    | ResponseError::TopicAuthorizationFailed
-                    | ResponseError::GroupAuthorizationFailed,
-                ),
-            ) => (Cause::Denied, error.to_string()),
+            _ if error.is_denial() => (Cause::Denied, error.to_string()),
             _ => (Cause::Unavailable, error.to_string()),
         };
         Unknown { what: what.into(), cause, reason }
@@ -69,6 +62,31 @@ impl fmt::Display for Unknown {
         write!(out, "cannot determine {}: {}", self.what, self.reason)
     }
 }
+
+/// A request that is sent to every broker.
+pub(crate) trait Broadcast: Request {
+    /// The error of the whole response.
+    fn error(response: &Self::Response) -> i16;
+}
+
+macro_rules! broadcasts {
+    ($($request:ident),*) => {$(
+        impl Broadcast for messages::$request {
+            fn error(response: &Self::Response) -> i16 {
+                response.error_code
+            }
+        }
+    )*};
+}
+broadcasts!(
+    DescribeClientsRequest,
+    DescribeDeletedTopicsRequest,
+    DescribeLogDirsRequest,
+    DescribeMirrorsRequest,
+    DescribeNodeRequest,
+    DescribeTieringRequest,
+    MetadataRequest
+);
 
 /// The requests of one call. A broker that does not respond delays the call once; later requests to it fail at once.
 pub(crate) struct Survey<'a> {
@@ -91,6 +109,11 @@ impl<'a> Survey<'a> {
     /// Sends no further request to a broker.
     pub(crate) fn skip(&self, node: i32, error: ClientError) {
         self.unreachable.lock().insert(node, error);
+    }
+
+    /// The brokers that have refused a connection or timed out so far.
+    pub(crate) fn unreachable(&self) -> BTreeSet<i32> {
+        self.unreachable.lock().keys().copied().collect()
     }
 
     /// Sends requests to all brokers again.
@@ -124,13 +147,19 @@ impl<'a> Survey<'a> {
         response
     }
 
-    /// Sends a request to each of these brokers concurrently.
-    pub(crate) async fn send_to_each<R: Request>(
+    /// Sends a request to each of these brokers concurrently, unless the client remembers that it was denied.
+    pub(crate) async fn send_to_each<R: Broadcast>(
         &self,
         nodes: &[i32],
         request: &R,
     ) -> Vec<(i32, Result<R::Response, ClientError>)> {
+        if let Some(error) = self.client.denial::<R>("") {
+            return nodes.iter().map(|&node| (node, Err(error.clone()))).collect();
+        }
         let responses = join_all(nodes.iter().map(|&node| self.send(node, request))).await;
+        for code in responses.iter().flatten().map(R::error).filter(|code| *code != 0) {
+            self.client.note_denial::<R>("", &ClientError::kafka("the cluster", code, None));
+        }
         nodes.iter().copied().zip(responses).collect()
     }
 

@@ -1,11 +1,15 @@
 //! Topics with their partitions, record counts and sizes.
 
+use std::collections::BTreeSet;
+
 use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Offsets, Partition, Topic};
 use serde::Serialize;
 
 use crate::coverage::Loss;
 use crate::disks::{self, Disks};
+use crate::figure::Figure;
 use crate::offsets::{self, Topics};
+use crate::replicas::{Adding, Replicas};
 use crate::survey::{Survey, Unknown};
 use crate::tiering::{self, TieredPartition, TieredSummary, Tiering};
 
@@ -26,6 +30,10 @@ pub struct TopicSummary {
     pub replication_factor: usize,
     pub without_leader: usize,
     pub under_replicated: usize,
+    /// The partitions that a reassignment is adding replicas to.
+    pub moving: usize,
+    /// The partitions with an in-sync replica on a broker that does not respond.
+    pub unreachable: usize,
     /// The offsets between log start and log end. A compacted or transactional topic has fewer records.
     pub records: Option<i64>,
     /// The local size of one replica of each partition.
@@ -36,6 +44,18 @@ pub struct TopicSummary {
     /// Only in a cluster with an object store.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restore: Option<Loss>,
+}
+
+impl TopicSummary {
+    /// The number of under-replicated partitions, which is incomplete until a silent broker is fenced.
+    pub fn under_replicated(&self) -> Figure<usize> {
+        Figure::Exact(self.under_replicated).at_least_unless(self.unreachable == 0)
+    }
+
+    /// The same for the partitions without a leader.
+    pub fn offline(&self) -> Figure<usize> {
+        Figure::Exact(self.without_leader).at_least_unless(self.unreachable == 0)
+    }
 }
 
 /// A topic and its partitions.
@@ -54,6 +74,10 @@ pub struct PartitionState {
     pub leader: i32,
     pub replicas: Vec<i32>,
     pub in_sync: Vec<i32>,
+    /// The replicas that a reassignment is adding.
+    pub adding: Vec<i32>,
+    /// The in-sync replicas whose brokers do not respond. Without a controller, they stay in the ISR.
+    pub unreachable: Vec<i32>,
     pub start_offset: Option<i64>,
     pub end_offset: Option<i64>,
     /// The size of the largest replica that was reported.
@@ -61,6 +85,14 @@ pub struct PartitionState {
     /// Only for a partition of a tiered topic whose leader responded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tiered: Option<TieredPartition>,
+}
+
+impl PartitionState {
+    /// See [`Replicas::is_under_replicated`].
+    pub fn is_under_replicated(&self) -> bool {
+        Replicas { leader: self.leader, assigned: &self.replicas, in_sync: &self.in_sync, adding: &self.adding }
+            .is_under_replicated()
+    }
 }
 
 /// All topics, including the internal ones.
@@ -84,32 +116,38 @@ pub async fn describe(client: &Client, name: &str) -> Result<TopicDetail, Client
     Ok(TopicDetail { summary: logs.summary(&topic, &partitions), partitions, unknown: survey.take_unknown() })
 }
 
-/// The offsets and sizes of logs.
+/// The offsets, sizes and reassignments of logs.
 struct Logs {
     starts: Offsets,
     ends: Offsets,
     disks: Disks,
     tiering: Tiering,
+    adding: Adding,
+    unreachable: BTreeSet<i32>,
 }
 
 impl Logs {
     async fn describe(survey: &Survey<'_>, topics: &Topics, brokers: &[i32], only: Option<&Topic>) -> Logs {
         let lookups = offsets::everywhere(topics, &[EARLIEST, LATEST]);
         let name = only.map(|topic| topic.name.as_str());
-        let (listed, disks, tiering) = tokio::join!(
+        let all = Vec::from_iter(topics.values());
+        let (listed, disks, tiering, adding) = tokio::join!(
             offsets::list(survey, topics, &lookups),
             disks::describe(survey, brokers, only),
-            tiering::gather(survey, brokers, name.as_slice())
+            tiering::gather(survey, brokers, name.as_slice()),
+            Adding::in_topics(survey.client, &all)
         );
+        let adding = adding.inspect_err(|error| survey.failed("the reassignments", error)).unwrap_or_default();
         // Without a store, nothing is missing.
         tiering.unknown.iter().filter(|_| tiering.has_store).for_each(|unknown| survey.note(unknown.clone()));
         survey.failed_many("the offsets of some partitions", &listed.errors);
-        Logs { starts: listed.offsets(EARLIEST), ends: listed.offsets(LATEST), disks, tiering }
+        let (starts, ends) = (listed.offsets(EARLIEST), listed.offsets(LATEST));
+        Logs { starts, ends, disks, tiering, adding, unreachable: survey.unreachable() }
     }
 
     fn summary(&self, topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
         let tiered = self.tiering.topics.get(&topic.name).map(|tiered| tiered.summary(partitions.len()));
-        TopicSummary { tiered, restore: self.tiering.loss(topic), ..summary(topic, partitions) }
+        TopicSummary { tiered, restore: self.tiering.loss(topic), ..summary(topic, partitions, &self.adding) }
     }
 
     fn partitions(&self, topic: &Topic) -> Vec<PartitionState> {
@@ -121,6 +159,8 @@ impl Logs {
                 leader: partition.leader,
                 replicas: partition.replicas.clone(),
                 in_sync: partition.in_sync.clone(),
+                adding: self.adding.of(&topic.name, index).to_vec(),
+                unreachable: partition.in_sync.iter().copied().filter(|id| self.unreachable.contains(id)).collect(),
                 start_offset: self.starts.get(&key).copied(),
                 end_offset: self.ends.get(&key).copied(),
                 bytes: partition.replicas.iter().filter_map(size).max(),
@@ -131,16 +171,18 @@ impl Logs {
     }
 }
 
-fn summary(topic: &Topic, partitions: &[PartitionState]) -> TopicSummary {
+fn summary(topic: &Topic, partitions: &[PartitionState], adding: &Adding) -> TopicSummary {
     let records = |it: &PartitionState| Some(it.end_offset?.saturating_sub(it.start_offset?).max(0));
     TopicSummary {
         name: topic.name.clone(),
         id: id_text(topic.id),
         internal: topic.internal,
         partitions: partitions.len(),
-        replication_factor: topic.replication_factor(),
+        replication_factor: adding.replication_factor(topic),
         without_leader: partitions.iter().filter(|it| it.leader < 0).count(),
-        under_replicated: partitions.iter().filter(|it| it.in_sync.len() < it.replicas.len()).count(),
+        under_replicated: partitions.iter().filter(|it| it.is_under_replicated()).count(),
+        moving: partitions.iter().filter(|it| !it.adding.is_empty()).count(),
+        unreachable: partitions.iter().filter(|it| !it.unreachable.is_empty()).count(),
         records: partitions.iter().try_fold(0_i64, |sum, it| Some(sum.saturating_add(records(it)?))),
         bytes: partitions.iter().try_fold(0_u64, |sum, it| Some(sum.saturating_add(it.bytes?))),
         tiered: None,

@@ -12,6 +12,7 @@ pub mod configs;
 mod connection;
 pub mod consumer;
 mod coordinator;
+mod denials;
 mod dial;
 mod error;
 pub mod escape;
@@ -85,6 +86,7 @@ pub struct Client {
     security: Arc<ClientSecurity>,
     client_id: Arc<str>,
     state: Mutex<State>,
+    denials: Option<denials::Denials>,
 }
 
 #[derive(Default)]
@@ -145,7 +147,7 @@ impl Client {
         // Few retries, because a listener of another security protocol also closes the connection.
         let mut retries = if security.tls.is_some() || security.login.is_some() { HANDSHAKE_RETRIES } else { 0 };
         let (bootstrap, security, state) = (bootstrap.to_vec(), Arc::new(security), Mutex::default());
-        let client = Client { bootstrap, roams: true, security, client_id: CLIENT_ID.into(), state };
+        let client = Client { bootstrap, roams: true, security, client_id: CLIENT_ID.into(), state, denials: None };
         loop {
             let connected = client.any().await;
             match connected {
@@ -182,7 +184,14 @@ impl Client {
         let create = || {
             let (bootstrap, security) = (self.bootstrap.clone(), Arc::clone(&self.security));
             let state = Mutex::new(State { addresses, ..State::default() });
-            Arc::new(Client { bootstrap, roams: self.roams, security, client_id: Arc::clone(&self.client_id), state })
+            Arc::new(Client {
+                bootstrap,
+                roams: self.roams,
+                security,
+                client_id: Arc::clone(&self.client_id),
+                state,
+                denials: None,
+            })
         };
         Arc::clone(state.for_controller.get_or_insert_with(create))
     }
@@ -336,7 +345,8 @@ impl Client {
     /// The same, who coordinate what is kept in this internal topic, and how many of its partitions nobody leads: what
     /// those hold, nobody tells.
     pub async fn coordinators(&self, topic: &str) -> Result<(Vec<i32>, usize), ClientError> {
-        let answer = self.metadata(Some(&[topic]), false).await?;
+        let allowed = self.denial::<MetadataRequest>(topic).is_none().then_some(topic);
+        let answer = self.metadata(Some(allowed.as_slice()), false).await?;
         let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
         let lost = partitions.filter(|partition| partition.leader_id.0 < 0).count();
         Ok((answer.brokers.iter().map(|broker| broker.node_id.0).collect(), lost))
@@ -348,6 +358,7 @@ impl Client {
             .with_topics(topics.map(|names| names.iter().map(named).collect()))
             .with_allow_auto_topic_creation(create);
         let answer = self.ask(&request).await?;
+        self.note_denied_topics(&answer);
         let mut state = self.state.lock().await;
         state.controller = answer.controller_id.0;
         for broker in &answer.brokers {

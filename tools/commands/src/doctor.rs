@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use jackdaw_admin::doctor::{self, Diagnosis, Finding, Outcome};
+use jackdaw_admin::doctor::{self, Diagnosis, Finding, Outcome, Verdict};
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
 use jackdaw_terminal::runtime;
 
@@ -31,10 +31,11 @@ async fn execute(args: DoctorArgs) -> Result<(), CliError> {
     } else {
         print(&diagnosis)?;
     }
-    if !diagnosis.findings.is_empty() {
-        return Err(CliError::Reported);
+    match diagnosis.verdict() {
+        Verdict::Healthy => Ok(()),
+        Verdict::Incomplete => Err(CliError::Incomplete),
+        Verdict::Warning | Verdict::Critical => Err(CliError::Reported),
     }
-    if diagnosis.checks.iter().any(|check| check.is_incomplete()) { Err(CliError::Incomplete) } else { Ok(()) }
 }
 
 fn print(diagnosis: &Diagnosis) -> Result<(), CliError> {

@@ -10,6 +10,7 @@ mod undelete;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use jackdaw_admin::replicas::Adding;
 use jackdaw_admin::topics::id_text;
 use jackdaw_client::topics::{NewTopic, TIMEOUT_MS, check_created};
 use jackdaw_client::{Client, ClientError, human, pattern, topic_name};
@@ -179,14 +180,16 @@ struct ListedTopic<'a> {
 async fn list(client: &Client, names: &[String], internal: bool, output: OutputArgs) -> Result<(), CliError> {
     let topics = client.topics().await?;
     let is_meant = |name: &str| names.is_empty() || names.iter().any(|pattern| pattern::matches(pattern, name));
+    let topics = Vec::from_iter(topics.values().filter(|topic| (internal || !topic.internal) && is_meant(&topic.name)));
+    // Listing needs no permission on the cluster and no controller. Without them, all assigned replicas count.
+    let adding = Adding::in_topics(client, &topics).await.unwrap_or_default();
     let listed: Vec<ListedTopic<'_>> = topics
-        .values()
-        .filter(|topic| (internal || !topic.internal) && is_meant(&topic.name))
+        .iter()
         .map(|topic| ListedTopic {
             name: &topic.name,
             id: id_text(topic.id),
             partitions: topic.partitions.len(),
-            replication_factor: topic.replication_factor(),
+            replication_factor: adding.replication_factor(topic),
             internal: topic.internal,
         })
         .collect();

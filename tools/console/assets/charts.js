@@ -7,7 +7,9 @@ const MIN_SPAN_SECONDS = 60;
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 const exact = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
-const clock = (seconds) => new Date(seconds * 1000).toLocaleTimeString("en-GB");
+const clock = (seconds) => `${new Date(seconds * 1000).toLocaleTimeString("en-GB", { timeZone: "UTC" })} UTC`;
+// By the values of the columns NAME_bound.
+const BOUND_SIGNS = { "-1": "≥ ", 1: "≤ " };
 
 function bytes(value) {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
@@ -37,7 +39,7 @@ const colorOf = (element, property = "color") => getComputedStyle(element)[prope
 // A label near the right edge would be clipped.
 function timeLabels(chart, times) {
   const { min, max } = chart.scales.x;
-  return times.map((time) => (time > max - (max - min) * 0.08 ? "" : clock(time)));
+  return times.map((time) => (time > max - (max - min) * (40 / chart.width + 0.02) ? "" : clock(time)));
 }
 
 function createChart(figure) {
@@ -45,13 +47,15 @@ function createChart(figure) {
   const legends = all("[data-series]", figure);
   const add = (tag, className) => figure.appendChild(Object.assign(document.createElement(tag), { className }));
   const [time, plot, note] = [add("time", ""), add("div", "plot waiting"), add("p", "note")];
+  let shown = {};
+  const boundOf = (legend, index) => shown[`${legend.dataset.series}_bound`]?.[index];
   const showValues = (chart) => {
     const index = chart.cursor.idx ?? chart.data[0].length - 1;
     time.textContent = chart.cursor.idx == null ? "" : clock(chart.data[0][index]);
-    legends.forEach((legend, series) => {
-      const value = chart.data[series + 1][index];
-      one("b", legend).textContent = value == null ? "–" : unit.value(value);
-    });
+    for (const legend of legends) {
+      const value = shown[legend.dataset.series]?.[index];
+      one("b", legend).textContent = value == null ? "–" : (BOUND_SIGNS[boundOf(legend, index)] ?? "") + unit.value(value);
+    }
   };
   const axis = { stroke: () => colorOf(plot), font: `11px ${getComputedStyle(plot).fontFamily}`, ticks: { show: false } };
   const line = (legend) => ({
@@ -60,6 +64,8 @@ function createChart(figure) {
     width: 1.75,
     points: { show: false },
   });
+  // A value that is only a bound is on a dashed line of its own, so that a partial lag does not look like progress.
+  const dashed = (legend) => ({ ...line(legend), fill: undefined, dash: [4, 4] });
   const options = {
     width: plot.clientWidth,
     height: CHART_HEIGHT,
@@ -71,7 +77,7 @@ function createChart(figure) {
       y: { range: (_, __, max) => [0, Math.max((max ?? 0) * 1.15, 2)] },
     },
     axes: [
-      { ...axis, size: 26, space: 90, grid: { show: false }, values: timeLabels },
+      { ...axis, size: 26, space: 110, grid: { show: false }, values: timeLabels },
       {
         ...axis,
         size: figure.dataset.chart === "bytes" ? 60 : 44,
@@ -81,10 +87,10 @@ function createChart(figure) {
         values: (_, values) => values.map((value) => unit.axis(value)),
       },
     ],
-    series: [{}, ...legends.map(line)],
+    series: [{}, ...legends.map(line), ...legends.map(dashed)],
     hooks: { setCursor: [showValues], setData: [showValues] },
   };
-  const chart = new uPlot(options, [[], ...legends.map(() => [])], plot);
+  const chart = new uPlot(options, options.series.map(() => []), plot);
   new ResizeObserver(() => chart.setSize({ width: plot.clientWidth, height: CHART_HEIGHT })).observe(plot);
   document.addEventListener("themechange", () => chart.redraw());
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => chart.redraw());
@@ -95,7 +101,10 @@ function createChart(figure) {
     note.hidden = known > 1;
     note.textContent = known === 0 && history.time.length > 2 ? figure.dataset.unknown : "Collecting samples…";
     plot.classList.toggle("waiting", known <= 1);
-    chart.setData([history.time, ...series]);
+    shown = history;
+    const only = (isBound) =>
+      legends.map((legend, at) => series[at].map((value, index) => (Boolean(boundOf(legend, index)) === isBound ? value : null)));
+    chart.setData([history.time, ...only(false), ...only(true)]);
   };
 }
 

@@ -2,6 +2,7 @@
 "use strict";
 
 const REFRESH_MS = 5000;
+const RETRY_MS = 3000;
 
 const one = (selector, root = document) => root.querySelector(selector);
 const all = (selector, root = document) => [...root.querySelectorAll(selector)];
@@ -11,6 +12,7 @@ function load(url, type) {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
     request.open("GET", url);
+    request.setRequestHeader("X-Refresh", "1");
     request.responseType = type;
     request.timeout = 35000;
     request.onerror = request.ontimeout = () => reject(new Error("The console does not respond"));
@@ -48,7 +50,8 @@ function replaceRegions(page) {
     const selection = getSelection();
     const isSelected = !selection.isCollapsed && selection.containsNode(region, true);
     if (!fresh || isSelected) continue;
-    if (one("details[open]", region)) one("details", fresh)?.setAttribute("open", "");
+    const details = one("details", region);
+    if (details) one("details", fresh)?.toggleAttribute("open", details.open);
     if (fresh.isEqualNode(region)) continue;
     const focused = region.contains(document.activeElement) ? document.activeElement.getAttribute("href") : null;
     const scrolled = all(".scroll", region).map((box) => box.scrollLeft);
@@ -65,13 +68,21 @@ async function refresh() {
 }
 if (one("[data-live]")) repeat(refresh, Number(one("[data-refresh-ms]")?.dataset.refreshMs ?? REFRESH_MS));
 
-// A filter applies while the user types.
+// An error page reloads once its URL works again. HEAD, because the URL may be that of a download.
+async function retry() {
+  const response = await fetch(location.href, { method: "HEAD", headers: { "X-Refresh": "1" } }).catch(() => null);
+  if (response && response.status < 500) location.reload();
+}
+if (one("[data-retry]")) repeat(retry, RETRY_MS);
+
+// A filter applies while the user types. The table keeps its order, and returns to its first page.
 for (const form of all("form[data-filter]")) {
   let timer;
   form.addEventListener("input", () => {
     clearTimeout(timer);
     timer = setTimeout(() => {
-      history.replaceState(null, "", `?${new URLSearchParams(new FormData(form))}`);
+      const order = [...new URLSearchParams(location.search)].filter(([name]) => /(sort|reverse)$/.test(name));
+      history.replaceState(null, "", `?${new URLSearchParams([...new FormData(form), ...order])}`);
       refresh().catch(() => form.submit());
     }, 150);
   });

@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
+use jackdaw_admin::figure::Figure;
 use jackdaw_admin::groups::Groups;
 use jackdaw_admin::groups::lag::GroupLag;
 use jackdaw_admin::rates::{NodeRates, Rates, Traffic};
+
+use crate::show::Number;
 
 const MAX_AGE_MS: i64 = 10 * 60 * 1000;
 const MAX_POINTS: usize = 300;
@@ -13,7 +16,8 @@ const MAX_TRACKS: usize = 100;
 const TRACKED_IN_ADVANCE: usize = 30;
 
 const TRAFFIC_COLUMNS: [&str; 5] = ["records_in", "bytes_in", "bytes_out", "requests", "errors"];
-const LAG_COLUMNS: [&str; 2] = ["lag", "lag_seconds"];
+/// `NAME_bound` is -1 where `NAME` is a lower bound, and 1 where it is an upper bound.
+const LAG_COLUMNS: [&str; 4] = ["lag", "lag_seconds", "lag_bound", "lag_seconds_bound"];
 
 /// What a chart is about.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -88,9 +92,10 @@ impl History {
         let all = groups.map(most_lagging).unwrap_or_default();
         let named = all.iter().take(TRACKED_IN_ADVANCE).map(|it| Subject::Group(it.group.group.clone()));
         self.track([Subject::AllGroups].into_iter().chain(named));
-        let values = |lag: Option<i64>, seconds| [lag.map(|lag| lag as f64), seconds, None, None, None];
+        let values =
+            |lag: Figure<i64>, seconds: Figure<f64>| [lag.number(), seconds.number(), bound(lag), bound(seconds), None];
         self.add(time_ms, |subject| match subject {
-            Subject::AllGroups => Some(values(groups.and_then(total_lag), None)),
+            Subject::AllGroups => Some(values(groups.map(Groups::lag).unwrap_or_default(), Figure::Unknown)),
             Subject::Group(name) => {
                 let group = all.iter().find(|it| it.group.group == *name);
                 Some(group.map(|it| values(it.lag(), it.lag_seconds())).unwrap_or_default())
@@ -121,6 +126,14 @@ impl History {
     }
 }
 
+fn bound<T>(figure: Figure<T>) -> Option<f64> {
+    match figure {
+        Figure::AtLeast(_) => Some(-1.0),
+        Figure::Between(..) => Some(1.0),
+        _ => None,
+    }
+}
+
 /// The topics that have traffic, those with the most records first.
 pub(crate) fn busiest_topics(rates: &Rates) -> Vec<(&String, &Traffic)> {
     let rank = |it: &Traffic| (it.messages_in.unwrap_or(0.0), it.bytes_out.unwrap_or(0.0));
@@ -129,17 +142,20 @@ pub(crate) fn busiest_topics(rates: &Rates) -> Vec<(&String, &Traffic)> {
     topics
 }
 
-/// All groups: first those with an offset beyond the log end, and then the one with the most lag.
+/// All groups, the one with the most lag first.
 pub(crate) fn most_lagging(groups: &Groups) -> Vec<&GroupLag> {
-    let mut all: Vec<&GroupLag> = groups.groups.iter().collect();
-    all.sort_by_cached_key(|group| std::cmp::Reverse((group.is_beyond_end(), group.lag())));
-    all
+    let mut ranked: Vec<(f64, &GroupLag)> = groups.groups.iter().map(|it| (lag_rank(it, it.lag()), it)).collect();
+    ranked.sort_by(|left, right| right.0.total_cmp(&left.0));
+    ranked.into_iter().map(|(_, group)| group).collect()
 }
 
-/// The sum of the known lags. It is zero only if nothing is unknown.
-pub(crate) fn total_lag(groups: &Groups) -> Option<i64> {
-    let total = groups.groups.iter().filter_map(GroupLag::lag).fold(0, i64::saturating_add);
-    (total > 0 || groups.unknown.is_empty() && !groups.groups.iter().any(GroupLag::is_beyond_end)).then_some(total)
+/// The number by which a lag of this group is sorted. An offset beyond the log end is worse than any lag.
+pub(crate) fn lag_rank(group: &GroupLag, lag: impl Number) -> f64 {
+    match group.is_beyond_end() {
+        true => f64::INFINITY,
+        false if group.offsets.is_empty() && !group.is_partial => 0.0,
+        false => lag.rank(),
+    }
 }
 
 #[cfg(test)]

@@ -17,6 +17,8 @@
 //!   cluster no longer has that credential (`viewer.rs`).
 //! - Connections, cached results and history belong to one set of credentials (`viewer.rs`). Nothing is read
 //!   while the console is unused.
+//! - A number that may be a bound, stale or unknown is rendered only by `show/figure.rs`.
+//! - A refresh does not repeat a request that the viewer was denied (`pages/refresh.rs`).
 //! - When a TLS file changes, each viewer reconnects, and keeps its session and history (`transport.rs`).
 //! - A GET creates no topic and joins no group.
 //! - An administrative change writes only after `Change::confirm` has matched its effect with the preview

@@ -8,6 +8,7 @@ mod clients;
 mod deleted_topics;
 mod doctor;
 mod drain;
+mod group;
 mod groups;
 mod listing;
 mod messages;
@@ -15,6 +16,7 @@ mod mirrors;
 mod overview;
 mod produce;
 mod quotas;
+mod refresh;
 mod register;
 mod reset;
 mod schemas;
@@ -61,7 +63,7 @@ pub(crate) fn router(gate: Arc<Gate>) -> Router {
         .route("/schemas", get(schemas::list))
         .route("/schemas/detail", get(schemas::detail))
         .route("/groups", get(groups::list))
-        .route("/groups/detail", get(groups::detail))
+        .route("/groups/detail", get(group::page))
         .route("/groups/reset", get(reset::form).post(reset::submit))
         .route("/clients", get(clients::list))
         .route("/mirrors", get(mirrors::list))
@@ -90,6 +92,7 @@ pub(crate) fn router(gate: Arc<Gate>) -> Router {
         .route("/security/quotas/set", change::route(|it| Box::pin(quotas::set(it))))
         .route("/security/quotas/delete", change::route(|it| Box::pin(quotas::delete(it))))
         .fallback(|| async { Problem::not_found("The console has no page at this address.") })
+        .route_layer(axum::middleware::from_fn(refresh::retry_denied))
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(&gate), gate::authenticate));
     let public = Router::new()

@@ -23,6 +23,11 @@ pub(crate) trait Number {
         self.to_figure().value()
     }
 
+    /// The number by which rows are sorted. What is unknown may be anything, so it ranks above zero.
+    fn rank(&self) -> f64 {
+        self.number().unwrap_or(f64::MIN_POSITIVE)
+    }
+
     /// For a template: `{{ lag.figure("lag").grouped() }}`.
     fn figure(&self, name: &'static str) -> figure::Named {
         figure::Named { name, figure: self.to_figure() }

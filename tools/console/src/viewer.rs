@@ -1,11 +1,13 @@
 //! The cluster as one set of credentials sees it. Connections, cached results and history belong to a viewer, so
 //! nothing that was read with one user's permissions is shown to another.
 
+mod verdict;
+
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use jackdaw_admin::clients::{self, Clients};
-use jackdaw_admin::doctor::{self, Diagnosis};
+use jackdaw_admin::doctor::Diagnosis;
 use jackdaw_admin::groups::{self, Groups};
 use jackdaw_admin::mirrors::{self, Mirrors};
 use jackdaw_admin::rates::{self, Rates};
@@ -17,6 +19,7 @@ use jackdaw_security::client::{ClientSecurity, Login};
 use jackdaw_security::sasl::client::Credentials;
 use tokio::sync::{Mutex, OnceCell};
 
+use self::verdict::Diagnosed;
 use crate::history::{History, Series, Subject};
 use crate::transport::{Reloader, Transport};
 
@@ -49,6 +52,8 @@ pub(crate) struct Viewer {
     clients: Cached<Clients>,
     mirrors: Cached<Mirrors>,
     diagnosis: Cached<Diagnosis>,
+    /// The latest diagnosis, which can be read while the next one runs.
+    diagnosed: parking_lot::Mutex<Option<Diagnosed>>,
     /// `None` while nothing is sampled.
     sampled: parking_lot::Mutex<Option<Sampled>>,
 }
@@ -142,6 +147,7 @@ impl Viewer {
             clients: Cached::new(),
             mirrors: Cached::new(),
             diagnosis: Cached::new(),
+            diagnosed: parking_lot::Mutex::new(None),
             sampled: parking_lot::Mutex::new(None),
         })
     }
@@ -201,8 +207,17 @@ impl Viewer {
     }
 
     async fn connect(&self, client: &OnceCell<Arc<Client>>, security: &ClientSecurity) -> Shared<Client> {
-        let connect = || async { Client::connect_by(&self.bootstrap, security.clone()).await.map(Arc::new) };
+        let connect = || async {
+            let client = Client::connect_by(&self.bootstrap, security.clone()).await?;
+            Ok(Arc::new(client.remembering_denials()))
+        };
         client.get_or_try_init(connect).await.cloned()
+    }
+
+    /// Lets the requests that were denied be sent again. Refreshes and sampling do not repeat them.
+    pub(crate) fn forget_denials(&self) {
+        let connections = self.connections();
+        connections.client.get().into_iter().chain(connections.record_client.get()).for_each(|it| it.forget_denials());
     }
 
     pub(crate) async fn status(&self) -> Shared<Status> {
@@ -240,11 +255,6 @@ impl Viewer {
     pub(crate) async fn mirrors(&self) -> Shared<Mirrors> {
         let client = self.client().await?;
         self.mirrors.get(Box::pin(mirrors::describe(&client, &[]))).await
-    }
-
-    pub(crate) async fn diagnosis(&self) -> Shared<Diagnosis> {
-        let client = self.client().await?;
-        self.diagnosis.get(Box::pin(doctor::diagnose(&client))).await
     }
 
     /// The latest rates. They are unknown until there are two samples.

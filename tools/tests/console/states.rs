@@ -15,7 +15,7 @@ fn an_offset_beyond_the_end_is_marked_on_every_page_with_its_lag() {
     for path in ["/", "/groups", "/groups/detail?name=billing", "/topics/orders"] {
         assert!(console.page(path).contains("Beyond the end"), "{path}");
     }
-    assert!(console.page("/groups/detail?name=billing").contains("<dt>Lag</dt><dd>–<"));
+    assert_eq!(figures::figures(&console.page("/groups/detail?name=billing"), "lag"), ["–"]);
     assert!(console.page("/doctor").contains("beyond the end of orders"));
 }
 

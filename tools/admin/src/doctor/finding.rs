@@ -6,6 +6,8 @@ use jackdaw_client::pattern;
 use serde::Serialize;
 
 use crate::coverage::Loss;
+use crate::health::{self, Problem};
+use crate::status::Status;
 use crate::survey::{Cause, Unknown};
 
 pub(super) const MEMORY_CHECK: &str = "memory budgets";
@@ -23,9 +25,50 @@ pub struct Diagnosis {
     pub advice: Vec<Finding>,
     /// What a restore would lose of each topic but the internal ones. Empty without an object store.
     pub restore: BTreeMap<String, Loss>,
+    /// The health problems at that time.
+    #[serde(skip)]
+    pub(super) problems: Vec<Problem>,
+}
+
+/// The conclusion of a diagnosis.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    Healthy,
+    /// There are no findings, but a check lacked a response or a required permission.
+    Incomplete,
+    /// There are findings, and none is critical.
+    Warning,
+    Critical,
 }
 
 impl Diagnosis {
+    /// What the exit code of `doctor` and the console's overview report.
+    pub fn verdict(&self) -> Verdict {
+        match self.findings.iter().map(|finding| finding.severity).min() {
+            Some(Severity::Critical) => Verdict::Critical,
+            Some(_) => Verdict::Warning,
+            None if self.checks.iter().any(Check::is_incomplete) => Verdict::Incomplete,
+            None => Verdict::Healthy,
+        }
+    }
+
+    /// Whether a status of another time has the same kinds of health problems, on the same nodes.
+    pub fn agrees_with(&self, status: &Status) -> bool {
+        let identity = |problem: &Problem| (problem.kind, problem.node);
+        self.problems.iter().map(identity).eq(health::problems(status).iter().map(identity))
+    }
+
+    /// The kind of each finding, and one line about it. That of a health problem has the numbers of `status`, which must
+    /// [agree](Diagnosis::agrees_with).
+    pub fn headlines(&self, status: &Status) -> Vec<(&str, String)> {
+        let current = health::problems(status);
+        let line = |finding: &Finding| {
+            let same = self.problems.iter().zip(&current).find(|(then, _)| then.message == finding.evidence);
+            same.map_or(&finding.summary, |(_, now)| &now.message).clone()
+        };
+        self.findings.iter().map(|finding| (finding.kind.as_str(), line(finding))).collect()
+    }
+
     /// A phrase for each kind of loss, the worst first, that continues "a restore would lose".
     pub fn losses(&self) -> Vec<String> {
         let mut topics: Vec<(Loss, &str)> = self.restore.iter().map(|(name, loss)| (*loss, name.as_str())).collect();

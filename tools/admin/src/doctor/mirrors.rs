@@ -5,12 +5,11 @@ use jackdaw_protocol::mirror_state::MirrorState;
 
 use super::facts::Facts;
 use super::finding::{Finding, Severity};
+use crate::mirrors::condition::MAX_SILENCE_SECONDS;
 use crate::mirrors::{Mirror, MirrorTopic};
 
 /// The lag from which a mirror is reported, as in the alert `JackdawMirrorLagging`.
 const MAX_LAG_SECONDS: f64 = 300.0;
-/// A shorter silence of the source may be an election.
-const MAX_SILENCE_SECONDS: f64 = 60.0;
 
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();

@@ -70,7 +70,7 @@ fn healthy() -> Facts {
         topics: BTreeMap::from([(TOPIC.to_owned(), topic)]),
         configs: BTreeMap::from([(TOPIC.to_owned(), Values::default())]),
         growth: BTreeMap::from([((TOPIC.to_owned(), 0), 10_000.0)]),
-        groups: vec![GroupLag { group, offsets: vec![position], unknown: Vec::new() }],
+        groups: vec![GroupLag { group, offsets: vec![position], ..GroupLag::default() }],
         ..Facts::default()
     };
     set(&mut facts, "cleanup.policy", "delete");

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use jackdaw_client::consumer::assignor;
 use jackdaw_client::{Client, ClientError, Topic};
+use jackdaw_protocol::messages::MetadataRequest;
 
 /// Partitions by topic, or tasks by subtopology.
 pub type Partitions = BTreeMap<String, Vec<i32>>;
@@ -116,10 +117,12 @@ pub async fn describe_topics(
     let mut missing: Vec<&str> = names.iter().copied().collect();
     missing.retain(|name| name.len() <= MAX_TOPIC_NAME_BYTES && !topics.contains_key(*name));
     missing.truncate(MAX_NAMED_TOPICS);
-    if missing.is_empty() {
-        return Ok((topics, Vec::new()));
+    let mut errors = Vec::new();
+    missing.retain(|name| client.denial::<MetadataRequest>(name).map(|error| errors.push(error)).is_none());
+    if !missing.is_empty() {
+        let (named, more) = client.topics_named(&missing).await?;
+        topics.extend(named);
+        errors.extend(more);
     }
-    let (named, errors) = client.topics_named(&missing).await?;
-    topics.extend(named);
     Ok((topics, errors))
 }

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::find::{Found, Group};
 use super::{age, assignment};
+use crate::figure::Figure;
 use crate::offsets::{self, Key, Topics};
 use crate::survey::{Cause, Survey, Unknown};
 
@@ -27,21 +28,24 @@ pub struct GroupLag {
     /// Why rows were omitted. [`super::describe`] adds why offsets are missing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<Unknown>,
+    /// Whether rows were omitted, so that their sum is only a lower bound.
+    #[serde(skip)]
+    pub is_partial: bool,
 }
 
 impl GroupLag {
-    /// The sum of the known lags, or `None` if none is known. [`total`] also says what is unknown.
-    pub fn lag(&self) -> Option<i64> {
-        let sum = self.offsets.iter().filter_map(|partition| partition.lag).reduce(i64::saturating_add);
-        sum.filter(|&sum| sum > 0 || self.unknown.is_empty() && !self.is_beyond_end())
+    /// The total lag in records. [`total`] describes it in words.
+    pub fn lag(&self) -> Figure<i64> {
+        Figure::sum(self.offsets.iter().map(PartitionLag::lag)).at_least_unless(self.is_complete())
     }
 
-    /// The largest known lag in seconds. It is zero only if no partition with a lag has an unknown one.
-    pub fn lag_seconds(&self) -> Option<f64> {
-        let largest = self.offsets.iter().filter_map(|partition| partition.lag_seconds).reduce(f64::max);
-        let is_unknown =
-            |it: &PartitionLag| it.beyond_end || it.lag_seconds.is_none() && it.lag.is_some_and(|lag| lag > 0);
-        largest.filter(|&seconds| seconds > 0.0 || self.unknown.is_empty() && !self.offsets.iter().any(is_unknown))
+    /// The largest lag in seconds.
+    pub fn lag_seconds(&self) -> Figure<f64> {
+        Figure::largest(self.offsets.iter().map(|it| it.lag_seconds.into())).at_least_unless(self.is_complete())
+    }
+
+    fn is_complete(&self) -> bool {
+        !self.is_partial && !self.offsets.is_empty()
     }
 
     /// Whether any of its offsets is beyond the log end.
@@ -91,6 +95,14 @@ pub struct PartitionLag {
 }
 
 impl PartitionLag {
+    /// The lag, or its bounds without a committed offset.
+    pub fn lag(&self) -> Figure<i64> {
+        match (self.lag, self.max_lag) {
+            (None, Some(bound)) => Figure::Between(0, bound),
+            (lag, _) => lag.into(),
+        }
+    }
+
     fn new(key: (Arc<str>, i32), committed: Option<i64>, start: Option<i64>, end: Option<i64>) -> PartitionLag {
         let beyond_end = committed.zip(end).is_some_and(|(committed, end)| committed > end);
         let max_lag = committed.or(start).zip(end).filter(|_| !beyond_end).map(|(from, end)| (end - from).max(0));
@@ -141,7 +153,7 @@ pub(super) async fn of_groups(
     for (found, fits) in found.into_iter().zip(smallest_within(&rows, max_uncommitted_rows)) {
         let (offsets, unknown) = logs.lags(&found, fits);
         errors.extend(found.share.into_iter().flat_map(|share| share.errors));
-        groups.push(GroupLag { group: found.group, offsets, unknown });
+        groups.push(GroupLag { group: found.group, offsets, is_partial: !unknown.is_empty(), unknown });
     }
     if !with_seconds {
         return (groups, errors);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jackdaw_client::consumer::start::{self, Start};
-use jackdaw_client::{Client, ClientError, Offsets, READ_UNCOMMITTED, group_id, text, topic_name};
+use jackdaw_client::{Client, ClientError, Offsets, READ_UNCOMMITTED, group_id, human, text, topic_name};
 use jackdaw_protocol::messages::alter_share_group_offsets_request::{
     AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -39,7 +39,8 @@ pub struct Plan {
     pub changes: Vec<Change>,
     /// The errors of topics that are left out because they were deleted.
     pub skipped: Vec<String>,
-    /// Messages about partitions that are left out because they have no committed offset, or get another offset than requested.
+    /// Messages about partitions that are left out because they have no committed offset, or get another offset than requested,
+    /// and about a time in the future.
     pub notes: Vec<String>,
 }
 
@@ -134,6 +135,14 @@ pub async fn plan(client: &Client, request: &ResetRequest) -> Result<Plan, Reset
         return Err(ResetError::Rejected(format!(
             "group {name} has no committed offsets: specify the topics to reset"
         )));
+    }
+    if let Start::Time(ms) = request.to
+        && ms > human::now_ms()
+    {
+        plan.notes.push(format!(
+            "{} is in the future, so the group skips all records with an earlier timestamp: check the time zone",
+            human::time_text(ms)
+        ));
     }
     for (topic, partitions) in partitions(client, request, &committed).await? {
         let (offsets, bounds) = match start::resolve(client, &topic, &partitions, request.to, READ_UNCOMMITTED).await {

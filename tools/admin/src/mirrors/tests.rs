@@ -1,6 +1,8 @@
 use jackdaw_client::topic_name;
 
+use super::condition::Condition;
 use super::*;
+use crate::figure::Figure;
 
 /// A broker's response for one topic of two partitions. Each led partition is its index, its end and the source's end.
 fn response(node: i32, version: i64, state: &str, led: &[(i32, i64, i64)]) -> DescribeMirrorsResponse {
@@ -33,5 +35,27 @@ fn the_broker_with_the_latest_metadata_decides_states_and_leaders() {
 fn the_lag_is_unknown_unless_it_is_known_for_every_partition() {
     for led in [&[(0, 10, 15)][..], &[(0, 10, 15), (1, 0, -1)]] {
         assert_eq!(merge(vec![response(1, 7, "mirroring", led)])[0].progress.lag, None);
+    }
+}
+
+#[test]
+fn the_lag_of_a_mirror_that_is_not_copying_is_not_zero() {
+    type Change = fn(&mut Mirror);
+    let shown = |change: Change| {
+        let mut mirror = merge(vec![response(1, 7, "mirroring", &[(0, 10, 10), (1, 5, 5)])]).remove(0);
+        mirror.topics[0].partitions.iter_mut().for_each(|it| it.progress.last_contact_seconds = Some(0.5));
+        change(&mut mirror);
+        (mirror.condition(), mirror.progress.lag(mirror.condition()))
+    };
+    assert_eq!(shown(|_| {}), (Condition::Copying, Figure::Exact(0)));
+    let changes: [(Change, Condition); 5] = [
+        (|it| it.topics[0].partitions[1].error = Some("no leader".to_owned()), Condition::Stalled),
+        (|it| it.topics[0].partitions[1].progress.last_contact_seconds = Some(73.0), Condition::Stalled),
+        (|it| it.topics[0].partitions.truncate(1), Condition::Stalled),
+        (|it| it.topics[0].state = "paused".to_owned(), Condition::Paused),
+        (|it| it.poll_error = Some("timed out".to_owned()), Condition::SourceUnreachable),
+    ];
+    for (change, condition) in changes {
+        assert_eq!(shown(change), (condition, Figure::Unknown));
     }
 }

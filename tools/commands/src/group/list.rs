@@ -1,7 +1,8 @@
 //! `jackdaw group list`: the groups with their states and lag.
 
+use jackdaw_admin::figure::Figure;
 use jackdaw_admin::groups::find::GroupType;
-use jackdaw_admin::groups::lag::{GroupLag, PartitionLag};
+use jackdaw_admin::groups::lag::GroupLag;
 use jackdaw_admin::groups::{self, GroupList, ListedGroup};
 use jackdaw_client::Client;
 use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
@@ -15,30 +16,27 @@ struct Entry<'a> {
     lag: Option<i64>,
     /// The total if partitions without a committed offset are read from the beginning.
     max_lag: Option<i64>,
+    #[serde(skip)]
+    total: Figure<i64>,
 }
 
 impl<'a> Entry<'a> {
     fn new(group: &'a ListedGroup, lag: Option<&GroupLag>) -> Entry<'a> {
-        Entry { group, lag: total(lag, |it| it.lag), max_lag: total(lag, |it| it.max_lag) }
+        let total = lag.map(GroupLag::lag).unwrap_or_default();
+        Entry { group, lag: total.exact(), max_lag: total.upper_bound(), total }
     }
 
     fn row(&self) -> Vec<String> {
         let ListedGroup { group, state, kind, protocol_type, coordinator } = self.group;
-        let lag = self.lag.map(|lag| lag.to_string()).or(self.max_lag.map(|bound| format!("<={bound}")));
         vec![
             group.clone(),
             state.clone(),
             kind.clone(),
             protocol_type.clone(),
             coordinator.to_string(),
-            lag.unwrap_or_default(),
+            self.total.to_string(),
         ]
     }
-}
-
-fn total(group: Option<&GroupLag>, value: fn(&PartitionLag) -> Option<i64>) -> Option<i64> {
-    let partitions = &group.filter(|group| !group.offsets.is_empty() && group.unknown.is_empty())?.offsets;
-    partitions.iter().try_fold(0, |sum: i64, partition| Some(sum.saturating_add(value(partition)?)))
 }
 
 pub(super) async fn list(client: &Client, types: &[GroupType], output: OutputArgs) -> Result<(), CliError> {

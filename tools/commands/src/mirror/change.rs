@@ -13,7 +13,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::losses::{self, Loss};
-use super::{TopicsArgs, cell, counted, find, seconds_cell, select};
+use super::{TopicsArgs, counted, find, seconds_cell, select};
 
 /// For how long the source must have received nothing before a promotion. A mirror that keeps up has no lag between two
 /// records of a running producer, so the lag alone does not show that the producers have stopped.
@@ -316,7 +316,8 @@ fn show(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &Report) ->
         let mut row = vec![it.name.clone(), it.partitions.to_string(), state(&it.previous_state), state(&it.state)];
         match (action, mirror.topic(&it.name)) {
             (Action::Failover, Some(topic)) => {
-                row.extend([cell(topic.progress.lag), seconds_cell(topic.progress.last_contact_seconds)]);
+                let lag = topic.progress.lag(mirror.condition_of(topic));
+                row.extend([lag.to_string(), seconds_cell(topic.progress.last_contact_seconds)]);
             }
             (Action::Rewind, Some(topic)) => row.push(deleted_by_rewind(topic)),
             _ => {}

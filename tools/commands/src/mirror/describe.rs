@@ -1,6 +1,7 @@
 //! `jackdaw mirror list` and `jackdaw mirror describe`.
 
 use indicatif::HumanBytes;
+use jackdaw_admin::mirrors::condition::Condition;
 use jackdaw_admin::mirrors::{self, Mirror, MirrorTopic, Progress};
 use jackdaw_admin::survey::Unknown;
 use jackdaw_client::Client;
@@ -19,7 +20,7 @@ pub(super) async fn list(client: &Client, output: OutputArgs) -> Result<(), CliE
     } else {
         let row = |it: &Mirror| {
             let cells = vec![it.name.clone(), it.state.clone(), it.bootstrap_servers.join(",")];
-            [with_progress(cells, it.progress), vec![it.topic_states()]].concat()
+            [with_progress(cells, it.progress, it.condition()), vec![it.topic_states()]].concat()
         };
         let headings = [&["MIRROR", "STATE", "SOURCE"][..], &PROGRESS, &["TOPICS"]].concat();
         output::table(&headings, &found.mirrors.iter().map(row).collect::<Vec<_>>())?;
@@ -41,7 +42,7 @@ pub(super) async fn describe(
     } else {
         print_settings(&mirror)?;
         print_problems(&mirror)?;
-        if by_partition { print_partitions(&mirror.topics) } else { print_topics(&mirror.topics) }?;
+        if by_partition { print_partitions(&mirror) } else { print_topics(&mirror) }?;
     }
     report_unknown(&found.unknown)
 }
@@ -99,24 +100,25 @@ fn print_problems(mirror: &Mirror) -> Result<(), CliError> {
     Ok(())
 }
 
-fn print_topics(topics: &[MirrorTopic]) -> Result<(), CliError> {
+fn print_topics(mirror: &Mirror) -> Result<(), CliError> {
     let row = |it: &MirrorTopic| {
-        with_progress(vec![it.name.clone(), it.state.clone(), it.partition_count.to_string()], it.progress)
+        let cells = vec![it.name.clone(), it.state.clone(), it.partition_count.to_string()];
+        with_progress(cells, it.progress, mirror.condition_of(it))
     };
     let headings = [&["TOPIC", "STATE", "PARTITIONS"][..], &PROGRESS].concat();
-    output::table(&headings, &topics.iter().map(row).collect::<Vec<_>>())
+    output::table(&headings, &mirror.topics.iter().map(row).collect::<Vec<_>>())
 }
 
-fn print_partitions(topics: &[MirrorTopic]) -> Result<(), CliError> {
+fn print_partitions(mirror: &Mirror) -> Result<(), CliError> {
     let mut rows = Vec::new();
-    for topic in topics {
+    for topic in &mirror.topics {
         let mut reported = topic.partitions.iter().peekable();
         for index in (0..).take(topic.partition_count) {
             let cells = vec![topic.name.clone(), index.to_string(), topic.state.clone()];
             rows.push(match reported.next_if(|it| it.partition == index) {
                 Some(it) => {
                     let offsets = vec![it.leader.to_string(), cell(it.end_offset), cell(it.source_end_offset)];
-                    with_progress([cells, offsets].concat(), it.progress)
+                    with_progress([cells, offsets].concat(), it.progress, mirror.condition_in(topic, it))
                 }
                 None => cells,
             });
@@ -126,7 +128,9 @@ fn print_partitions(topics: &[MirrorTopic]) -> Result<(), CliError> {
     output::table(&[&headings[..], &PROGRESS].concat(), &rows)
 }
 
-fn with_progress(mut cells: Vec<String>, progress: Progress) -> Vec<String> {
-    cells.extend([cell(progress.lag), seconds_cell(progress.lag_seconds), seconds_cell(progress.last_contact_seconds)]);
+fn with_progress(mut cells: Vec<String>, progress: Progress, condition: Condition) -> Vec<String> {
+    let seconds = [progress.lag_seconds(condition).exact(), progress.last_contact_seconds];
+    cells.push(progress.lag(condition).to_string());
+    cells.extend(seconds.map(seconds_cell));
     cells
 }

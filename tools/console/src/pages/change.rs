@@ -234,13 +234,13 @@ impl Change {
         let (headings, rows) = (effect.headings, std::mem::take(&mut effect.rows));
         let Some(halt) = self.check_confirmation(&effect, &digest) else {
             self.visit.begin_change();
-            self.confirmed = (!rows.is_empty()).then_some(Table { headings, rows, pager: None });
+            self.confirmed = (!rows.is_empty()).then_some(Table::plain(headings, rows));
             return Ok(());
         };
         // A link to another page would lose the values of a form.
         let table = match self.fields.is_empty() {
             true => Table::paged(&self.visit, &self.listing, headings, rows),
-            false => Table { headings, rows, pager: None },
+            false => Table::plain(headings, rows),
         };
         self.preview = Some(Preview { effect, table, digest });
         Err(halt)

@@ -6,15 +6,19 @@ use axum::extract::Query;
 use jackdaw_admin::clients::{Clients, Connected};
 use serde::Deserialize;
 
-use super::listing::{Column, Listing, Pager, Unknowns, sort_descending};
+use super::listing::{Arranged, Cell, Column, Listing, Unknowns};
 use crate::show::{Number, Text};
 use crate::visit::{Outcome, Visit};
 
-const COLUMNS: [(&str, &str, &str); 4] = [
-    ("Requests/s", "requests", "number"),
-    ("In", "in", "number optional"),
-    ("Out", "out", "number optional"),
-    ("Age", "age", "number optional"),
+const COLUMNS: [Column<'static>; 8] = [
+    Column::ascending("Client id and principal", "client", ""),
+    Column::ascending("Address", "address", ""),
+    Column::ascending("Software", "software", "optional"),
+    Column::descending("Requests/s", "requests", "number"),
+    Column::descending("In", "in", "number optional"),
+    Column::descending("Out", "out", "number optional"),
+    Column::descending("Age", "age", "number optional"),
+    Column::hidden("principal"),
 ];
 
 #[derive(Debug, Default, Deserialize)]
@@ -27,58 +31,38 @@ pub(super) struct Filter {
 #[template(path = "clients.html")]
 struct Page<'a> {
     q: &'a str,
-    sort: &'a str,
     nodes: bool,
     clients: &'a Clients,
     total: usize,
-    columns: Vec<Column>,
-    /// Each with whether a broker reports that its client id misuses it.
-    rows: Vec<(&'a Connected, bool)>,
-    pager: Pager,
+    table: Arranged<&'a Connected>,
     unknowns: Unknowns,
+}
+
+impl Page<'_> {
+    /// Whether a broker reports that the connection's client id misuses it.
+    fn is_named(&self, it: &Connected) -> bool {
+        let mut misuse = self.clients.misuse.iter();
+        misuse.any(|found| found.client_id == it.client_id && found.principal == it.principal && found.host == it.host)
+    }
 }
 
 pub(super) async fn list(
     Extension(visit): Extension<Visit>,
-    Query(mut listing): Query<Listing>,
+    Query(listing): Query<Listing>,
     Query(Filter { nodes }): Query<Filter>,
 ) -> Outcome {
-    if listing.sort.is_empty() {
-        listing.sort = "requests".to_owned();
-    }
-    let clients = visit.viewer.clients().await?;
+    let (clients, listing) = (visit.viewer.clients().await?, listing.or_sorted_by("requests"));
     let all = || clients.connections.iter().filter(|it| nodes || !it.is_node);
-    let matches = listing.matcher();
-    let is_wanted = |it: &&Connected| {
-        matches(&it.client_id)
-            || matches(&it.principal)
-            || matches(&it.address())
-            || it.software().is_some_and(|it| matches(&it))
-    };
-    let mut rows: Vec<&Connected> = all().filter(is_wanted).collect();
-    sort_descending(&mut rows, |it| match listing.sort.as_str() {
-        "in" => Some(it.bytes_in_per_second),
-        "out" => Some(it.bytes_out_per_second),
-        "age" => it.age_ms.number(),
-        _ => Some(it.requests_per_second),
+    let table = listing.arrange(&visit, &COLUMNS, all(), |it, key| match key {
+        "principal" => Cell::text(&it.principal),
+        "address" => Cell::Text(it.address()),
+        "software" => Cell::Text(it.software().unwrap_or_default()),
+        "requests" => Cell::amount(it.requests_per_second),
+        "in" => Cell::amount(it.bytes_in_per_second),
+        "out" => Cell::amount(it.bytes_out_per_second),
+        "age" => Cell::amount(it.age_ms),
+        _ => Cell::text(&it.client_id),
     });
-    let (rows, pager) = listing.page(&visit, rows);
-    let is_named = |it: &Connected| {
-        clients
-            .misuse
-            .iter()
-            .any(|found| found.client_id == it.client_id && found.principal == it.principal && found.host == it.host)
-    };
-    let page = Page {
-        q: &listing.q,
-        sort: &listing.sort,
-        nodes,
-        clients: &clients,
-        total: all().count(),
-        columns: listing.columns(&visit, &COLUMNS),
-        rows: rows.into_iter().map(|it| (it, is_named(it))).collect(),
-        pager,
-        unknowns: Unknowns::new(&clients.unknown),
-    };
-    visit.page("Clients", &page)
+    let (total, unknowns) = (all().count(), Unknowns::new(&clients.unknown));
+    visit.page("Clients", &Page { q: &listing.q, nodes, clients: &clients, total, table, unknowns })
 }

@@ -1,51 +1,48 @@
-//! The list of groups, a group's members and lag, and its deletion.
+//! The list of groups, and the deletion of one. `group` is the page of one group.
 
 use std::collections::BTreeSet;
 
 use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
+use jackdaw_admin::figure::Figure;
 use jackdaw_admin::groups;
-use jackdaw_admin::groups::find::{Member, has_members};
+use jackdaw_admin::groups::find::has_members;
 use jackdaw_admin::groups::lag::{GroupLag, PartitionLag};
 use jackdaw_commands::group::delete::delete_one;
+use jackdaw_protocol::messages::MetadataRequest;
 use serde::Deserialize;
 
 use super::brokers::State;
 use super::change::{Applied, Change, Effect, invalid};
-use super::listing::{Column, Listing, Pager, Unknowns, sort_descending};
+use super::listing::{Arranged, Cell, Column, Listing, Unknowns};
 use super::table::Row;
+use crate::history::lag_rank;
 use crate::show::{Number, Text};
 use crate::visit::{Outcome, Problem, Visit};
 
-const COLUMNS: [(&str, &str, &str); 4] = [
-    ("Group", "", ""),
-    ("Members", "members", "number optional"),
-    ("Lag", "lag", "number"),
-    ("Lag in time", "time", "number"),
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
+const COLUMNS: [Column<'static>; 7] = [
+    Column::ascending("Group", "", ""),
+    Column::ascending("State", "state", "optional"),
+    Column::ascending("Type", "type", "optional"),
+    Column::descending("Members", "members", "number optional"),
+    Column::descending("Lag", "lag", "number"),
+    Column::descending("Lag in time", "time", "number"),
+    Column::hidden("topics"),
 ];
-const MAX_MEMBERS: usize = 200;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Named {
     pub(super) name: String,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Done {
-    reset: bool,
-}
-
 #[derive(Template)]
 #[template(path = "groups.html")]
 struct Groups<'a> {
     q: &'a str,
-    sort: &'a str,
-    total: usize,
-    columns: Vec<Column>,
-    rows: Vec<&'a GroupLag>,
-    pager: Pager,
+    total: Figure<usize>,
+    table: Arranged<&'a GroupLag>,
     unknowns: Unknowns,
 }
 
@@ -56,21 +53,7 @@ pub(super) struct GroupTable<'a> {
     pub(super) rows: Vec<&'a GroupLag>,
 }
 
-#[derive(Template)]
-#[template(path = "group.html")]
-struct Group<'a> {
-    it: &'a GroupLag,
-    can_change: bool,
-    was_reset: bool,
-    /// Each with the number of its partitions.
-    members: Vec<(&'a Member, usize)>,
-    /// Each with the client id of its member.
-    partitions: Vec<(&'a PartitionLag, Option<&'a str>)>,
-    pager: Pager,
-    unknowns: Unknowns,
-}
-
-trait Badge {
+pub(super) trait Badge {
     fn badge(&self) -> State;
 }
 
@@ -100,7 +83,8 @@ pub(super) fn topics_of(group: &GroupLag) -> Vec<String> {
 pub(super) async fn describe(visit: &Visit, name: &str) -> Result<GroupLag, Problem> {
     // Describing a group in a cluster that never had one would create __consumer_offsets.
     let client = visit.viewer.client().await?;
-    if client.topic("__consumer_offsets").await.is_err_and(|error| error.is_unknown_topic()) {
+    let offsets = client.unless_denied::<MetadataRequest, _>(OFFSETS_TOPIC, client.topic(OFFSETS_TOPIC)).await;
+    if offsets.is_err_and(|error| error.is_unknown_topic()) {
         return Err(Problem::not_found("The cluster has no groups."));
     }
     Ok(groups::describe(&client, name).await?)
@@ -108,42 +92,16 @@ pub(super) async fn describe(visit: &Visit, name: &str) -> Result<GroupLag, Prob
 
 pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Query<Listing>) -> Outcome {
     let all = visit.viewer.groups().await?;
-    let matches = listing.matcher();
-    let is_wanted = |it: &&GroupLag| matches(&it.group.group) || it.offsets.iter().any(|offset| matches(&offset.topic));
-    let mut rows: Vec<&GroupLag> = all.groups.iter().filter(is_wanted).collect();
-    sort_descending(&mut rows, |it| match listing.sort.as_str() {
-        "members" => it.group.members.len().number(),
-        "lag" | "time" if it.is_beyond_end() => Some(f64::INFINITY),
-        "lag" => it.lag().number(),
-        "time" => it.lag_seconds(),
-        _ => None,
+    let table = listing.arrange(&visit, &COLUMNS, &all.groups, |it, key| match key {
+        "state" => Cell::Text(it.badge().1),
+        "type" => Cell::text(it.group.kind.name()),
+        "members" => Cell::amount(it.group.members.len()),
+        "lag" => Cell::Amount(lag_rank(it, it.lag())),
+        "time" => Cell::Amount(lag_rank(it, it.lag_seconds())),
+        "topics" => Cell::Text(topics_of(it).join("\n")),
+        _ => Cell::text(&it.group.group),
     });
-    let (rows, pager) = listing.page(&visit, rows);
-    let (columns, unknowns) = (listing.columns(&visit, &COLUMNS), Unknowns::new(&all.unknown));
-    let (q, sort, total) = (listing.q.as_str(), listing.sort.as_str(), all.groups.len());
-    visit.page("Groups", &Groups { q, sort, total, columns, rows, pager, unknowns })
-}
-
-pub(super) async fn detail(
-    Extension(visit): Extension<Visit>,
-    Query(Named { name }): Query<Named>,
-    Query(listing): Query<Listing>,
-    Query(done): Query<Done>,
-) -> Outcome {
-    let it = describe(&visit, &name).await?;
-    let members = &it.group.members;
-    let (partitions, pager) = listing.page(&visit, it.offsets.iter().collect());
-    let client_of = |partition: &PartitionLag| partition.member_index.map(|index| members[index].client.as_str());
-    let group = Group {
-        it: &it,
-        can_change: !visit.gate.read_only,
-        was_reset: done.reset,
-        members: members.iter().take(MAX_MEMBERS).map(|it| (it, it.partitions.values().map(Vec::len).sum())).collect(),
-        partitions: partitions.into_iter().map(|partition| (partition, client_of(partition))).collect(),
-        pager,
-        unknowns: Unknowns::new(&it.unknown),
-    };
-    visit.page(&name, &group)
+    visit.page("Groups", &Groups { q: &listing.q, total: all.count(), table, unknowns: Unknowns::new(&all.unknown) })
 }
 
 pub(super) async fn delete(change: &mut Change) -> Applied {

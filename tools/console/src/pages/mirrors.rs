@@ -3,17 +3,25 @@
 use askama::Template;
 use axum::Extension;
 use axum::extract::Query;
+use jackdaw_admin::mirrors::condition::Condition;
 use jackdaw_admin::mirrors::{Mirror, MirrorTopic};
 use jackdaw_client::ClientError;
 use serde::Deserialize;
 
 use super::brokers::State;
-use super::listing::{Column, Listing, Pager, Unknowns, sort_descending};
+use super::listing::{Arranged, Cell, Column, Listing, Unknowns};
 use crate::show::{Number, Text};
 use crate::visit::{Outcome, Problem, Visit};
 
-const COLUMNS: [(&str, &str, &str); 3] =
-    [("Lag", "lag", "number"), ("Lag in time", "seconds", "number"), ("Last contact", "contact", "number optional")];
+const COLUMNS: [Column<'static>; 7] = [
+    Column::ascending("Topic", "topic", ""),
+    Column::descending("State", "state", ""),
+    Column::descending("Partitions", "partitions", "number optional"),
+    Column::descending("Lag", "lag", "number"),
+    Column::descending("Lag in time", "seconds", "number"),
+    Column::descending("Last contact", "contact", "number optional"),
+    Column::hidden("condition"),
+];
 const MAX_SKIPPED: usize = 50;
 
 #[derive(Debug, Default, Deserialize)]
@@ -34,38 +42,51 @@ struct List<'a> {
 #[template(path = "mirror.html")]
 struct Detail<'a> {
     q: &'a str,
-    sort: &'a str,
     mirror: &'a Mirror,
     state: State,
-    columns: Vec<Column>,
-    rows: Vec<(&'a MirrorTopic, State)>,
-    pager: Pager,
+    table: Arranged<(&'a MirrorTopic, Condition)>,
     /// The kind, name and reason of what is not copied.
     skipped: Vec<(&'static str, &'a String, &'a String)>,
     unknowns: Unknowns,
 }
 
-fn badge(state: &str) -> State {
-    let (class, text) = match state {
-        "mirroring" => ("good", "Mirroring"),
-        "paused" => ("warn", "Paused"),
-        "failed" => ("bad", "Failed"),
-        "rewinding" => ("warn", "Rewinding"),
-        "stopping" => ("warn", "Stopping"),
-        "stopped" => ("", "Stopped"),
-        other => ("", other),
+/// Green only while records are being copied.
+pub(super) fn badge(condition: Condition) -> State {
+    let (class, text) = match condition {
+        Condition::Copying => ("good", "Mirroring"),
+        Condition::Starting => ("", "Starting"),
+        Condition::Paused => ("warn", "Paused"),
+        Condition::Rewinding => ("warn", "Rewinding"),
+        Condition::Stopping => ("warn", "Stopping"),
+        Condition::Stopped => ("", "Stopped"),
+        Condition::Stalled => ("warn", "Stalled"),
+        Condition::SourceUnreachable => ("bad", "Source unreachable"),
+        Condition::Failed => ("bad", "Failed"),
+        Condition::Unknown => ("", "Unknown"),
     };
     State(class, text.to_owned())
 }
 
-/// The badge of a mirror shows its worst problem.
+/// A mirror that still copies some topics is only partly paused or stalled.
 fn mirror_badge(mirror: &Mirror) -> State {
-    if mirror.topics.iter().any(|topic| topic.state == "failed") {
-        badge("failed")
-    } else if mirror.poll_error.is_some() && mirror.state == "mirroring" {
-        State("bad", "Source unreachable".to_owned())
-    } else {
-        badge(&mirror.state)
+    let is_partly = mirror.topics.iter().any(|topic| mirror.condition_of(topic) == Condition::Copying);
+    match mirror.condition() {
+        Condition::Paused if is_partly => State("warn", "Partly paused".to_owned()),
+        Condition::Stalled if is_partly => State("warn", "Partly stalled".to_owned()),
+        condition => badge(condition),
+    }
+}
+
+fn cell(&(topic, condition): &(&MirrorTopic, Condition), key: &str) -> Cell {
+    match key {
+        // Of the topics in one condition, those with a warning come first.
+        "state" => Cell::amount(condition as usize * 2 + usize::from(topic.problem().is_some())),
+        "condition" => Cell::Text(badge(condition).1),
+        "partitions" => Cell::amount(topic.partition_count),
+        "lag" => Cell::amount(topic.progress.lag(condition)),
+        "seconds" => Cell::amount(topic.progress.lag_seconds(condition)),
+        "contact" => Cell::amount(topic.progress.last_contact_seconds),
+        _ => Cell::text(&topic.name),
     }
 }
 
@@ -86,25 +107,14 @@ pub(super) async fn detail(
     let found = visit.viewer.mirrors().await?;
     let mirror = found.mirrors.iter().find(|mirror| mirror.name == name);
     let mirror = mirror.ok_or_else(|| Problem::not_found(format!("The cluster has no mirror {name}.")))?;
-    let matches = listing.matcher();
-    let mut rows: Vec<&MirrorTopic> = mirror.topics.iter().filter(|topic| matches(&topic.name)).collect();
-    sort_descending(&mut rows, |topic| match listing.sort.as_str() {
-        "lag" => topic.progress.lag.number(),
-        "seconds" => topic.progress.lag_seconds,
-        "contact" => topic.progress.last_contact_seconds,
-        _ => topic.problem().map(|_| 1.0),
-    });
-    let (rows, pager) = listing.page(&visit, rows);
+    let (listing, rows) = (listing.or_sorted_by("state"), mirror.topics.iter().map(|it| (it, mirror.condition_of(it))));
     let topics = mirror.skipped_topics.iter().take(MAX_SKIPPED).map(|(name, reason)| ("Topic", name, reason));
     let groups = mirror.skipped_groups.iter().take(MAX_SKIPPED).map(|(name, reason)| ("Group", name, reason));
     let page = Detail {
         q: &listing.q,
-        sort: &listing.sort,
         mirror,
         state: mirror_badge(mirror),
-        columns: listing.columns(&visit, &COLUMNS),
-        rows: rows.into_iter().map(|topic| (topic, badge(&topic.state))).collect(),
-        pager,
+        table: listing.arrange(&visit, &COLUMNS, rows, cell),
         skipped: topics.chain(groups).collect(),
         unknowns: Unknowns::new(&found.unknown),
     };

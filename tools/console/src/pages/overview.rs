@@ -3,7 +3,9 @@
 use askama::Template;
 use axum::extract::Query;
 use axum::{Extension, Json};
-use jackdaw_admin::health::{self, Problem, ProblemKind};
+use jackdaw_admin::doctor::{Diagnosis, Verdict};
+use jackdaw_admin::figure::Figure;
+use jackdaw_admin::health;
 use jackdaw_admin::rates::Traffic;
 use jackdaw_admin::status::Status;
 use serde::Deserialize;
@@ -13,22 +15,19 @@ use super::groups::GroupTable;
 use super::listing::Unknowns;
 use crate::history::{self, Series, Subject};
 use crate::show::{Number, Text};
-use crate::visit::{Outcome, Visit};
+use crate::visit::{Outcome, Problem, Visit};
 
 const TOP_ROWS: usize = 5;
+const MAX_HEADLINES: usize = 10;
 
 #[derive(Template)]
 #[template(path = "overview.html")]
 struct Overview<'a> {
     status: &'a Status,
-    problems: Vec<Problem>,
-    /// Whether clients are affected.
-    is_critical: bool,
-    /// Whether everything that decides the health is known.
-    is_known: bool,
+    health: Health<'a>,
     online: usize,
-    groups: Option<usize>,
-    stored_bytes: Option<u64>,
+    groups: Figure<usize>,
+    stored_bytes: Figure<i64>,
     /// Whether there are two samples yet.
     has_rates: bool,
     busiest: Vec<(&'a String, &'a Traffic)>,
@@ -37,23 +36,48 @@ struct Overview<'a> {
     unknowns: Unknowns,
 }
 
+/// The doctor's verdict, as the overview shows it.
+struct Health<'a> {
+    name: &'static str,
+    class: &'static str,
+    text: String,
+    /// The kind of each finding, and one line about it.
+    headlines: Vec<(&'a str, String)>,
+}
+
+impl<'a> Health<'a> {
+    /// Without a diagnosis, it lists the problems that the status alone shows.
+    fn new(diagnosis: Option<&'a Diagnosis>, status: &Status) -> Health<'a> {
+        let problems = || health::problems(status).into_iter().map(|problem| ("", problem.message)).collect();
+        let mut headlines: Vec<_> = diagnosis.map_or_else(problems, |diagnosis| diagnosis.headlines(status));
+        let findings = headlines.len().counted("finding");
+        let (name, class, text) = match diagnosis.map(Diagnosis::verdict) {
+            None => ("pending", if headlines.is_empty() { "" } else { "warn" }, "Checking…"),
+            Some(Verdict::Healthy) => ("healthy", "good", "Healthy"),
+            Some(Verdict::Incomplete) => ("incomplete", "", "Health partly unknown"),
+            Some(Verdict::Warning) => ("warning", "warn", findings.as_str()),
+            Some(Verdict::Critical) => ("critical", "bad", findings.as_str()),
+        };
+        headlines.truncate(MAX_HEADLINES);
+        Health { name, class, text: text.to_owned(), headlines }
+    }
+}
+
 pub(super) async fn page(Extension(visit): Extension<Visit>) -> Outcome {
-    let (status, groups) = tokio::join!(visit.viewer.status(), visit.viewer.groups());
-    let (status, groups, rates) = (status?, groups?, visit.viewer.rates());
-    let problems = health::problems(&status);
-    let is_critical = |problem: &Problem| {
-        matches!(problem.kind, ProblemKind::NoController | ProblemKind::OfflinePartitions | ProblemKind::UnderMinIsr)
+    let diagnosed = async {
+        let status = visit.viewer.status().await?;
+        Ok::<_, Problem>((visit.viewer.recent_diagnosis(&status).await, status))
     };
+    let (diagnosed, groups) = tokio::join!(diagnosed, visit.viewer.groups());
+    let ((diagnosis, status), groups, rates) = (diagnosed?, groups?, visit.viewer.rates());
     let brokers = || status.nodes.iter().filter(|node| node.broker.is_some());
     let busiest = history::busiest_topics(&rates).into_iter().filter(|(name, _)| !name.starts_with("__"));
     let overview = Overview {
         status: &status,
-        is_critical: problems.iter().any(is_critical),
-        problems,
-        is_known: health::unknown(&status).is_empty(),
+        health: Health::new(diagnosis.as_deref(), &status),
         online: brokers().filter(|node| node.is_serving()).count(),
-        groups: Some(groups.groups.len()).filter(|count| *count > 0 || groups.unknown.is_empty()),
-        stored_bytes: brokers().map(|node| node.log_bytes()).sum(),
+        groups: groups.count(),
+        stored_bytes: Figure::sum(brokers().map(|node| node.log_bytes().map(u64::cast_signed).into())),
         has_rates: rates.time_ms > 0,
         busiest: busiest.take(TOP_ROWS).collect(),
         lagging: GroupTable { rows: history::most_lagging(&groups).into_iter().take(TOP_ROWS).collect() },

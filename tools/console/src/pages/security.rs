@@ -29,7 +29,7 @@ struct Security<'a> {
 
 /// A denial is shown below the tabs, because each list needs another permission.
 pub(super) fn page(visit: &Visit, listing: &Listing, tab: &Tab, rows: Result<Vec<Row>, ClientError>) -> Outcome {
-    let (status, mut rows, error) = match rows {
+    let (status, rows, error) = match rows {
         Ok(rows) => (StatusCode::OK, rows, None),
         Err(error) if error.code() == Some(ResponseError::SecurityDisabled) => {
             let note = "The cluster has no authorizer, so it allows everything. Set authorizer.class.name to use ACLs.";
@@ -43,8 +43,6 @@ pub(super) fn page(visit: &Visit, listing: &Listing, tab: &Tab, rows: Result<Vec
             (problem.status, Vec::new(), Some(problem.detail))
         }
     };
-    let matches = listing.matcher();
-    rows.retain(|row| row.cells.iter().any(|cell| matches(cell)));
     let table = Table::paged(visit, listing, tab.headings, rows);
     let page = Security { tab, q: &listing.q, can_add: !visit.gate.read_only && error.is_none(), table, error };
     Ok((status, visit.page("Security", &page)?).into_response())

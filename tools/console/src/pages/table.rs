@@ -2,16 +2,17 @@
 
 use askama::Template;
 
-use super::listing::{Listing, Pager};
+use super::listing::{Arranged, Cell, Column, Headings, Listing, Pager};
 use crate::show::Text;
 use crate::visit::Visit;
 
 #[derive(Template)]
 #[template(path = "table.html")]
 pub(super) struct Table {
-    pub(super) headings: &'static [&'static str],
+    headings: &'static [&'static str],
     pub(super) rows: Vec<Row>,
-    pub(super) pager: Option<Pager>,
+    /// The links that sort and page it.
+    controls: Option<(Headings, Pager)>,
 }
 
 #[derive(Hash)]
@@ -33,12 +34,23 @@ impl Table {
         self.headings.iter().copied().zip(row.cells.iter().map(String::as_str)).collect()
     }
 
-    /// The requested page of the rows.
+    /// All rows in their order, for a page whose URL cannot be requested again.
+    pub(super) fn plain(headings: &'static [&'static str], rows: Vec<Row>) -> Table {
+        Table { headings, rows, controls: None }
+    }
+
+    /// The requested page of the rows that match the search, in the requested order.
     pub(super) fn paged(visit: &Visit, listing: &Listing, headings: &'static [&'static str], rows: Vec<Row>) -> Table {
-        let (mut rows, pager) = listing.page(visit, rows);
+        let keys = Vec::from_iter(headings.iter().map(|heading| heading.to_lowercase()));
+        let columns = Vec::from_iter(headings.iter().zip(&keys).map(|(label, key)| Column::ascending(label, key, "")));
+        let cell = |row: &Row, key: &str| {
+            let found = keys.iter().zip(&row.cells).find(|(own, _)| *own == key);
+            Cell::text(found.map_or("", |(_, cell)| cell.as_str()))
+        };
+        let Arranged { headings: links, mut rows, pager } = listing.arrange(visit, &columns, rows, cell);
         if visit.gate.read_only {
             rows.iter_mut().for_each(|row| row.actions.clear());
         }
-        Table { headings, rows, pager: Some(pager) }
+        Table { headings, rows, controls: Some((links, pager)) }
     }
 }

@@ -221,7 +221,7 @@ fn table(state: &State, sheet: &Sheet, range: std::ops::Range<usize>, width: usi
     });
     let row = |row: &Row| {
         let style = if row.has_trouble { BAD } else { Style::new() };
-        Line::styled(line(&|index, column| column.text(&row.values[index])), style)
+        Line::styled(line(&|index, column| row.text(index, column)), style)
     };
     let mut lines = vec![Line::styled(format!("{heading:<width$}"), HEADING)];
     lines.extend(state.rows(subject).skip(range.start).take(range.len()).map(row));

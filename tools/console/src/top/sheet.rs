@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use indicatif::{HumanBytes, HumanCount};
+use jackdaw_admin::figure::Figure;
 use jackdaw_client::human;
 use jackdaw_terminal::output::visible;
 use ratatui::text::Span;
@@ -127,7 +128,7 @@ impl Column {
     }
 
     /// A value as text, which is not yet escaped.
-    pub(super) fn text(&self, value: &Value) -> String {
+    fn text(&self, value: &Value) -> String {
         match value {
             Value::String(text) if text.trim().is_empty() => format!("\"{text}\""),
             Value::String(text) => text.clone(),
@@ -171,7 +172,23 @@ pub(super) struct Order {
 /// One value for each column: a string, a number, or null if it is unknown.
 pub(super) struct Row {
     pub(super) values: Vec<Value>,
+    /// The values that are only bounds, by the key of their column.
+    pub(super) bounds: Vec<(&'static str, Figure<f64>)>,
     pub(super) has_trouble: bool,
+}
+
+impl Row {
+    pub(super) fn bound(&self, column: &Column) -> Option<Figure<f64>> {
+        self.bounds.iter().find(|(key, _)| *key == column.key).map(|(_, bound)| *bound)
+    }
+
+    /// The text of the column with this index, which is not yet escaped.
+    pub(super) fn text(&self, index: usize, column: &Column) -> String {
+        match self.bound(column) {
+            Some(bound) => bound.map(|number| column.kind.number(Some(number))).to_string(),
+            None => column.text(&self.values[index]),
+        }
+    }
 }
 
 /// The rows of one subject.
@@ -189,7 +206,7 @@ pub(super) struct Sheet {
 impl Sheet {
     pub(super) fn new(subject: Subject, rows: Vec<Row>, notes: Vec<String>) -> Sheet {
         let width = |(index, column): (usize, &Column)| {
-            let widths = rows.iter().map(|row| Span::raw(visible(&column.text(&row.values[index]))).width());
+            let widths = rows.iter().map(|row| Span::raw(visible(&row.text(index, column))).width());
             // The title may get an arrow.
             widths.fold(column.kind.usual_width().max(column.title.len() + 1), usize::max)
         };

@@ -5,7 +5,7 @@ use jackdaw_terminal::output::{self, CliError};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::sheet::{Kind, Row, Sheet, Subject};
+use super::sheet::{Column, Kind, Row, Sheet, Subject};
 
 /// The traffic of the whole cluster.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
@@ -75,7 +75,7 @@ impl Snapshot {
         output::field("", self.health_text())?;
         for sheet in self.sheets.iter().filter(|sheet| sheet.is_known) {
             let columns = sheet.subject.columns();
-            let texts = |row: &Row| columns.iter().zip(&row.values).map(|(column, value)| column.text(value)).collect();
+            let texts = |row: &Row| columns.iter().enumerate().map(|(index, column)| row.text(index, column)).collect();
             let titles: Vec<&str> = columns.iter().map(|column| column.title).collect();
             output::line("")?;
             output::table(&titles, &sorted(sheet).map(texts).collect::<Vec<Vec<String>>>())?;
@@ -84,13 +84,17 @@ impl Snapshot {
         Ok(())
     }
 
-    /// One document. What is unknown is null, including a list that could not be obtained.
+    /// One document. What is unknown or only a bound is null, including a list that could not be obtained.
     pub(super) fn to_json(&self) -> Value {
         let mut document =
             json!({ "time": human::time_text(self.time_ms), "totals": self.totals, "problems": self.problems });
         for sheet in &self.sheets {
-            let keys = || sheet.subject.columns().iter().map(|column| column.key.to_owned());
-            let object = |row: &Row| keys().zip(row.values.iter().cloned()).collect::<Map<String, Value>>();
+            let object = |row: &Row| {
+                let field = |(column, value): (&Column, &Value)| {
+                    (column.key.to_owned(), if row.bound(column).is_some() { Value::Null } else { value.clone() })
+                };
+                sheet.subject.columns().iter().zip(&row.values).map(field).collect::<Map<String, Value>>()
+            };
             document[sheet.subject.key()] =
                 json!(sheet.is_known.then(|| sorted(sheet).map(object).collect::<Vec<_>>()));
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_admin::clients::{self, Clients, Connected};
+use jackdaw_admin::figure::Figure;
 use jackdaw_admin::groups::lag::GroupLag;
 use jackdaw_admin::groups::{self, Groups};
 use jackdaw_admin::health::{self, Problem};
@@ -15,6 +16,7 @@ use serde_json::{Value, json};
 
 use super::sheet::{Row, Sheet, Subject};
 use super::snapshot::{Snapshot, Totals};
+use crate::show::Number;
 
 /// A cluster, and the sample that the next rates start from.
 pub(super) struct Source {
@@ -90,7 +92,13 @@ fn notes(unknown: &[Unknown], more: &[Unknown]) -> Vec<String> {
 /// `values` is an array in the order of the subject's columns.
 fn row(values: Value, has_trouble: bool) -> Row {
     let Value::Array(values) = values else { unreachable!("every caller passes an array") };
-    Row { values, has_trouble }
+    Row { values, bounds: Vec::new(), has_trouble }
+}
+
+/// Marks the values in these columns that are only bounds.
+fn with_bounds(row: Row, figures: [(&'static str, Figure<f64>); 2]) -> Row {
+    let is_bound = |(_, figure): &(&str, Figure<f64>)| figure.exact() != figure.value();
+    Row { bounds: figures.into_iter().filter(is_bound).collect(), ..row }
 }
 
 fn broker_sheet(status: &Status, problems: &[Problem], rates: &Rates, rates_unknown: &[Unknown]) -> Sheet {
@@ -133,7 +141,7 @@ fn topic_sheet(list: &TopicList, rates: &Rates, rates_unknown: &[Unknown], clien
             topic.under_replicated,
             topic.without_leader,
         ]);
-        row(values, topic.under_replicated + topic.without_leader > 0)
+        row(values, topic.under_replicated + topic.without_leader + topic.unreachable > 0)
     };
     let mut notes = notes(&list.unknown, rates_unknown);
     notes.extend(clients.iter().flat_map(|it| it.unknown.iter().chain(&it.disk_waits.unknown)).map(Unknown::to_string));
@@ -147,15 +155,10 @@ fn group_sheet(list: &Groups) -> Sheet {
     let group = |it: &GroupLag| {
         let topics: BTreeSet<&str> = it.offsets.iter().map(|partition| &*partition.topic).collect();
         let topics = (!topics.is_empty()).then(|| Vec::from_iter(topics).join(","));
-        // A sum of zero proves nothing while the lag of a partition is unknown.
-        let is_complete = it.offsets.iter().all(|partition| partition.lag.is_some());
-        let lag = it.lag().filter(|lag| *lag > 0 || is_complete);
-        let group = &it.group;
-        let seconds = lag.and(it.lag_seconds());
-        row(
-            json!([group.group, lag, seconds, group.state, group.members.len(), group.kind, topics]),
-            it.is_beyond_end(),
-        )
+        let (group, lag, seconds) = (&it.group, it.lag(), it.lag_seconds());
+        let values =
+            json!([group.group, lag.value(), seconds.value(), group.state, group.members.len(), group.kind, topics]);
+        with_bounds(row(values, it.is_beyond_end()), [("lag", lag.to_figure()), ("lag_seconds", seconds)])
     };
     let mut notes = notes(&list.unknown, &[]);
     notes.extend(list.groups.iter().find_map(GroupLag::beyond_end_warning));

@@ -29,7 +29,19 @@ fn an_offset_beyond_the_end_leaves_the_lag_of_its_group_unknown() {
     let at = |offset| PartitionLag::new(("t".into(), 0), Some(offset), Some(0), Some(10));
     let group =
         GroupLag { offsets: vec![PartitionLag { lag_seconds: Some(0.0), ..at(10) }, at(11)], ..GroupLag::default() };
-    assert_eq!((group.lag(), group.lag_seconds(), group.offsets[1].max_lag), (None, None, None));
+    assert_eq!((group.lag(), group.lag_seconds(), group.offsets[1].max_lag), (Figure::Unknown, Figure::Unknown, None));
     assert_eq!(total(&group.offsets), "unknown (1 partitions beyond the log end); at least 0");
     assert_eq!(at(11).in_share_group(Some(0)).lag, None);
+}
+
+#[test]
+fn the_lag_of_some_partitions_is_only_a_bound_of_their_group() {
+    let lag = |other: (Option<i64>, Option<i64>), is_partial| {
+        let at = |(committed, end)| PartitionLag::new(("t".into(), 0), committed, Some(0), end);
+        GroupLag { offsets: vec![at((Some(3), Some(10))), at(other)], is_partial, ..GroupLag::default() }.lag()
+    };
+    assert_eq!(lag((Some(1), Some(2)), false), Figure::Exact(8));
+    assert_eq!(lag((Some(1), Some(2)), true), Figure::AtLeast(8));
+    assert_eq!(lag((None, Some(5000)), false), Figure::Between(7, 5007));
+    assert_eq!(lag((Some(1), None), false), Figure::AtLeast(7));
 }

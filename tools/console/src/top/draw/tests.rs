@@ -11,7 +11,7 @@ use crate::top::snapshot::Totals;
 fn row(subject: Subject, name: &str, second: Option<f64>) -> Row {
     let mut values = vec![json!(name), json!(second)];
     values.resize(subject.columns().len(), Value::Null);
-    Row { values, has_trouble: false }
+    Row { values, bounds: Vec::new(), has_trouble: false }
 }
 
 fn snapshot(topics: &[(&str, Option<f64>)]) -> Snapshot {

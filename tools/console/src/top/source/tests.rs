@@ -53,3 +53,10 @@ fn a_group_with_an_unknown_partition_is_not_caught_up() {
     let sheet = group_sheet(&Groups { groups: vec![group([Some(0), None]), group([Some(0); 2])], unknown: Vec::new() });
     assert_eq!((value(&sheet, 0, "lag"), value(&sheet, 1, "lag")), (&Value::Null, &json!(0)));
 }
+
+#[test]
+fn a_partial_lag_is_shown_as_a_bound() {
+    let offsets = [Some(2988), None].map(|lag| PartitionLag { lag, ..PartitionLag::default() }).to_vec();
+    let sheet = group_sheet(&Groups { groups: vec![GroupLag { offsets, ..GroupLag::default() }], unknown: Vec::new() });
+    assert_eq!(sheet.rows[0].text(1, &sheet.subject.columns()[1]), ">=2,988");
+}
