@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jackdaw_admin::records::{Field, Record};
 use jackdaw_client::filter::{Failure, MAX_IDS, is_likely_id};
-use jackdaw_client::registry::{Decoded, Decoder, Part, Read, Registry};
+use jackdaw_client::registry::{Decoder, Part, Read, Registry};
 use jackdaw_schemas::framing::{Framed, SchemaId};
 use jackdaw_schemas::{Format, Schema};
 
@@ -77,15 +77,6 @@ impl Decoding<'_> {
         let start = field.start[..field.start.len().min(self.max_bytes)].to_vec();
         let view = if self.view == Encoding::Schema { Encoding::Auto } else { self.view };
         Payload { failure, ..Payload::new(Some(&Field { start, size: field.size }), view) }
-    }
-
-    /// Decodes a complete field that has this id. The outer error is the reason why the id could not be looked up.
-    pub(crate) async fn decode(&mut self, id: SchemaId, data: &[u8], header: Option<&[u8]>) -> Result<Decoded, String> {
-        match self.read(id, data, header, Schema::decode).await {
-            Ok(json) => Ok(Ok(json)),
-            Err(Failure::Undecodable(reason)) => Ok(Err(reason)),
-            Err(Failure::Unavailable(reason)) => Err(reason),
-        }
     }
 
     /// Decodes a complete field that has this id, in any view.
