@@ -130,7 +130,7 @@ fn refreshes_do_not_repeat_denied_requests() {
     let deny =
         |arguments: &[&str]| run(&broker, &[&["acl", "add", "--deny-principal", "User:*"], arguments].concat(), "");
     deny(&["--operation", "all", "--topic", "__consumer_offsets"]);
-    deny(&["--operation", "describe-configs", "--topic", "news"]);
+    run(&broker, &["acl", "add", "--allow-principal", "User:*", "--operation", "read", "--topic", "news"], "");
     deny(&["--operation", "all", "--cluster"]);
     let console = Console::start(&broker, &[]);
     let refresh =
