@@ -12,7 +12,7 @@ const BLOB_MS = 60000;
 const recordList = one("#records");
 const countOf = (count, noun) => `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
 
-// Gives each column room for its longest text. A heading wraps at its dots. The style sheet computes the widths.
+// Sizes each column for its longest text. A heading wraps at its dots. The style sheet computes the widths.
 function fitColumns() {
   const [headings, ...rows] = all(".cells").map((row) => [...row.children]);
   if (!headings) return;

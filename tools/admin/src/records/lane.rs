@@ -169,13 +169,15 @@ impl Lane {
         }
     }
 
-    /// Scans the batches of a fetch from [`Lane::fetch_offset`], and charges their size to `budget`.
+    /// Scans the batches of a fetch from [`Lane::fetch_offset`], and charges their size to `budget`. It stops after the
+    /// batch that leaves no more than `reserve`.
     pub(super) async fn on_records(
         &mut self,
         bytes: Bytes,
         aborted: &[(i64, i64)],
         scan: &Scan<'_>,
         budget: &mut usize,
+        reserve: usize,
         shortlist: &mut Shortlist,
     ) -> Result<(), String> {
         *budget = budget.saturating_sub(bytes.len());
@@ -185,7 +187,7 @@ impl Lane {
         self.largest_batch = batches.iter().map(Batch::size_in_bytes).fold(self.largest_batch, usize::max);
         let (from, covered_to) = (self.fetch_offset(), last.header().last_offset().saturating_add(1));
         if !self.is_backward {
-            return self.scan_forward(&batches, aborted, scan, budget, shortlist).await;
+            return self.scan_forward(&batches, aborted, scan, budget, reserve, shortlist).await;
         }
         if covered_to < self.unscanned.end {
             let uncovered = self.unscanned.end - covered_to.max(from);
@@ -205,7 +207,7 @@ impl Lane {
                 return Ok(());
             }
             self.unscanned.end = self.unscanned.end.min(base_offset.max(self.unscanned.start));
-            if *budget == 0 {
+            if *budget <= reserve {
                 return Ok(());
             }
         }
@@ -220,6 +222,7 @@ impl Lane {
         aborted: &[(i64, i64)],
         scan: &Scan<'_>,
         budget: &mut usize,
+        reserve: usize,
         shortlist: &mut Shortlist,
     ) -> Result<(), String> {
         let mut committed = Committed::new(aborted);
@@ -232,7 +235,7 @@ impl Lane {
             }
             let next = batch.header().last_offset().saturating_add(1).min(self.unscanned.end);
             self.unscanned.start = self.unscanned.start.max(next);
-            if *budget == 0 || self.unscanned.is_empty() {
+            if *budget <= reserve || self.unscanned.is_empty() {
                 break;
             }
         }

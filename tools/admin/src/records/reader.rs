@@ -7,6 +7,7 @@ use jackdaw_client::consumer::range;
 use jackdaw_client::consumer::start::Start;
 use jackdaw_client::{Client, ClientError, LATEST, READ_COMMITTED, READ_UNCOMMITTED, topic_name};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::messages::{FetchRequest, FetchResponse};
 use tokio::time::Instant;
 
@@ -103,9 +104,13 @@ async fn apply(
     shortlist: &mut Shortlist,
 ) {
     let partitions: Vec<_> = response.responses.into_iter().flat_map(|topic| topic.partitions).collect();
-    let is_empty = response.throttle_time_ms == 0
-        && partitions.iter().all(|data| data.records.as_ref().is_none_or(|records| records.is_empty()));
+    let has_records = |data: &PartitionData| data.records.as_ref().is_some_and(|records| !records.is_empty());
+    let mut waiting = partitions.iter().filter(|data| has_records(data)).count();
+    let is_empty = response.throttle_time_ms == 0 && waiting == 0;
     for data in partitions {
+        // Compressed records can use up the whole budget, so each later partition keeps its share.
+        let reserve = *budget - *budget / waiting.max(1);
+        waiting -= usize::from(has_records(&data));
         let Some(lane) = lanes.iter_mut().find(|lane| lane.partition == data.partition_index) else { continue };
         let what = format!("{topic}[{}]", data.partition_index);
         if let Err(error) = ClientError::check(what.as_str(), data.error_code, None) {
@@ -116,7 +121,7 @@ async fn apply(
             let aborted = data.aborted_transactions.unwrap_or_default();
             let aborted: Vec<_> = aborted.iter().map(|it| (it.first_offset, it.producer_id.0)).collect();
             let bytes = data.records.unwrap_or_default();
-            if let Err(reason) = lane.on_records(bytes, &aborted, scan, budget, shortlist).await {
+            if let Err(reason) = lane.on_records(bytes, &aborted, scan, budget, reserve, shortlist).await {
                 let address = format!("the leader of {what}");
                 lane.error = Some(ClientError::Garbled { address, api: "Fetch", reason });
             }
