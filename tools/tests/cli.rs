@@ -10,6 +10,7 @@ mod group_files;
 mod group_types;
 mod habits;
 mod health;
+mod loads;
 mod log_dirs;
 mod mirror;
 mod profiles;
@@ -197,7 +198,7 @@ fn a_key_decides_the_partition_and_the_format_shows_both() {
 fn what_consume_prints_as_json_can_be_produced_into_another_topic() {
     let cli = Cli::new();
     for name in ["json-a", "json-b"] {
-        cli.ok(&["topic", "create", name, "-p", "1"]);
+        cli.ok(&["topic", "create", name, "-p", "1", "-c", "retention.ms=-1"]);
     }
     let records = concat!(
         r#"{"key":"k","value":{"nested": 1.0},"headers":[["h","1"],["h",null]],"timestamp":1700000000000}"#,
@@ -219,10 +220,10 @@ fn what_consume_prints_as_json_can_be_produced_into_another_topic() {
 fn bad_lines_are_told_and_the_others_written() {
     let cli = Cli::new();
     cli.ok(&["topic", "create", "bad-lines", "-p", "1"]);
-    let input = "{\"value\":\"a\"}\nnonsense\n{\"partition\":7}\n{\"value\":\"b\"}\n";
+    let input = "{\"value\":\"a\"}\nnonsense\n{\"partition\":-7}\n{\"value\":\"b\"}\n";
     let outcome = cli.feed(&["produce", "bad-lines", "--json"], input);
     assert_eq!(outcome.code, 1);
-    for told in ["line 2 not written", "line 3 not written: partition 7", "2 of 4 records were not written"] {
+    for told in ["line 2 not written", "line 3 not written", "2 of 4 records were not written"] {
         assert!(outcome.err.contains(told), "{}", outcome.err);
     }
     assert_eq!(cli.ok(&["consume", "bad-lines", "-e"]), "a\nb\n");
@@ -244,7 +245,7 @@ fn reading_begins_and_ends_where_it_is_told_to() {
     let cli = Cli::new();
     cli.ok(&["topic", "create", "range", "-p", "1"]);
     let line = |n: i32| format!("{{\"value\":\"{n}\",\"timestamp\":{}}}\n", 1000 * n);
-    cli.write(&["produce", "range", "--json"], &(1..=9).map(line).collect::<String>());
+    cli.write(&["produce", "range", "--json", "--keep-timestamps"], &(1..=9).map(line).collect::<String>());
     assert_eq!(cli.ok(&["consume", "range", "-e", "-o", "-2"]), "8\n9\n");
     assert_eq!(cli.ok(&["consume", "range", "-e", "-o", "6", "-n", "2"]), "7\n8\n");
     assert_eq!(cli.ok(&["consume", "range", "--from-beginning", "-n", "1"]), "1\n");

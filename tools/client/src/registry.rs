@@ -1,9 +1,10 @@
 //! A client of any Schema Registry with Confluent's HTTP API.
 //!
-//! Reading order: `settings` (URLs, TLS and credentials), `http` (one request, with failover), [`Registry`] (the calls), and
-//! `codec` (keys and values to JSON and back). `model` has the data, and `error` the failures.
+//! Reading order: `settings` (URLs, TLS and credentials), `http` (one request, with failover), [`Registry`] (the calls),
+//! `codec` (keys and values to JSON) and `encoder` (the reverse). `model` has the data, and `error` the failures.
 
 mod codec;
+mod encoder;
 mod error;
 mod http;
 mod model;
@@ -22,6 +23,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 pub use codec::{Codec, Decoded, Decoder, Part, Read, context_prefix};
+pub use encoder::Encoder;
 pub use error::RegistryError;
 use http::Transport;
 pub use model::{Definition, Reference, Resolved, Selector, Setting, Verdict, Version, Versioned};
@@ -192,14 +194,6 @@ impl Registry {
             steps.extend(nested);
         }
         Ok(Resolved { format: root.format, text: root.schema.clone(), dependencies })
-    }
-
-    /// The codec that writes records with the id of the selected version.
-    pub async fn codec(&self, selector: &Selector, message: Option<&str>) -> Result<Codec, RegistryError> {
-        let found = self.selected(selector).await?;
-        let resolved = self.resolve(&selector.subject, &found.definition).await?;
-        Codec::new(&resolved, Some(found.id), message)
-            .map_err(|error| RegistryError::Schema(format!("{selector}: {error}")))
     }
 }
 

@@ -1,11 +1,14 @@
 //! `jackdaw produce`: lines to records.
 //!
-//! A thread reads and parses lines ([`input`]), this task sorts them into batches by partition ([`batches`],
+//! A thread reads and parses lines ([`input`]), and [`check`] compares their partitions and timestamps with the
+//! topic ([`expiry`]). This task sorts them into batches by partition ([`batches`],
 //! [`jackdaw_client::partitioner`]), and one task for each partition sends them ([`sender`]). Every queue between them is bounded, so
 //! that a stream of any length takes a bounded amount of memory.
 
 pub mod batches;
+mod check;
 mod encode;
+mod expiry;
 pub mod input;
 mod sender;
 pub mod transaction;
@@ -30,6 +33,7 @@ use jackdaw_terminal::runtime;
 use tokio::sync::mpsc;
 
 use batches::Settings;
+use check::Check;
 use encode::EncodeArgs;
 use input::{Chunk, Layout, RecordOptions, Schemas};
 
@@ -38,6 +42,10 @@ use input::{Chunk, Layout, RecordOptions, Schemas};
 /// By default a line is the value. With --key-delimiter it is a key, the delimiter and a value. With --json it is an
 /// object such as {"key":"k","value":"v","headers":{"h":"1"},"partition":0,"timestamp":1700000000000}, in which every
 /// field is optional. With either option, blank lines are skipped.
+///
+/// With --json, nothing is written if a line names a partition that does not exist, or if the topic's retention would
+/// delete its record at once. A file is checked completely first. Of a pipe, only the start is, and a later line stops the
+/// command.
 #[derive(Debug, Args)]
 pub struct ProduceArgs {
     topic: String,
@@ -78,6 +86,15 @@ pub struct ProduceArgs {
     /// Produce all records to this partition
     #[arg(short, long)]
     partition: Option<i32>,
+    /// Ignore the partitions in JSON lines, and partition by key as Java clients do (murmur2)
+    #[arg(long, requires = "json", conflicts_with = "partition")]
+    ignore_partitions: bool,
+    /// Ignore the timestamps in JSON lines, and write each record with the current time
+    #[arg(long, requires = "json")]
+    renew_timestamps: bool,
+    /// Write the timestamps in JSON lines even if the topic's retention would delete the records at once
+    #[arg(long, requires = "json", conflicts_with = "renew_timestamps")]
+    keep_timestamps: bool,
     /// Size at which a batch is sent, before compression
     #[arg(long, default_value_t = 256 << 10, value_name = "BYTES")]
     batch_bytes: usize,
@@ -141,7 +158,7 @@ async fn execute(args: ProduceArgs) -> Result<(), CliError> {
         ));
     }
     let config = ClientConfig::read(args.connect.command_config.as_deref())?;
-    let codecs = args.schemas.codecs(&config).await?;
+    let encoders = args.schemas.encoders(&config).await?;
     let client = Arc::new(Client::connect_by(&args.connect.bootstrap_server, config.security).await?);
     let topic = topic(&client, &args.topic).await?;
     if let Some(partition) = args.partition {
@@ -160,10 +177,24 @@ async fn execute(args: ProduceArgs) -> Result<(), CliError> {
         observer: None,
         transactions: None,
     };
+    let options = RecordOptions {
+        key: args.key,
+        headers: args.header,
+        empty_is_null: args.empty_is_null,
+        ignores_partitions: args.ignore_partitions || args.partition.is_some(),
+        renews_timestamps: args.renew_timestamps,
+    };
+    let checks_timestamps = !args.renew_timestamps && !args.keep_timestamps;
+    let mut check = if args.json { Some(Check::new(&client, &topic, checks_timestamps).await) } else { None };
+    if let Some(check) = check.as_mut().filter(|_| source.length().is_some()) {
+        check.file(&source.file, &source.name, &options).await?;
+    }
     let progress = source.progress();
     let is_typed = source.file.is_terminal();
-    let options = RecordOptions { key: args.key, headers: args.header, empty_is_null: args.empty_is_null };
-    let chunks = source.read(layout, options, codecs);
+    let mut chunks = source.read(layout, options, encoders);
+    if let Some(check) = check {
+        chunks = check.stream(chunks);
+    }
     let written = batches::write(&client, topic, settings, chunks, &progress).await?;
     if !is_typed {
         written.check_complete()?;
@@ -220,11 +251,15 @@ impl Source {
         }
     }
 
+    /// `None` unless it is a regular file.
+    fn length(&self) -> Option<u64> {
+        self.file.metadata().ok().filter(|meta| meta.is_file()).map(|meta| meta.len())
+    }
+
     /// A bar on the terminal if the end is known; otherwise none is shown.
     fn progress(&self) -> ProgressBar {
-        let length = self.file.metadata().ok().filter(|meta| meta.is_file()).map(|meta| meta.len());
         let style = "{bar:30} {bytes}/{total_bytes} {bytes_per_sec} {eta}";
-        match (length, ProgressStyle::with_template(style)) {
+        match (self.length(), ProgressStyle::with_template(style)) {
             (Some(length), Ok(style)) if io::stderr().is_terminal() => ProgressBar::new(length).with_style(style),
             _ => ProgressBar::hidden(),
         }
@@ -234,7 +269,7 @@ impl Source {
         self,
         layout: Layout,
         options: RecordOptions,
-        [key, value]: [Option<registry::Codec>; 2],
+        [key, value]: [Option<registry::Encoder>; 2],
     ) -> mpsc::Receiver<Result<Chunk, CliError>> {
         let (sender, mut raw) = mpsc::channel(8);
         let (named, receiver) = mpsc::channel(1);

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::fmt::Display;
 use std::path::{Component, Path, PathBuf};
 
-use jackdaw_client::registry::{Codec, Resolved};
+use jackdaw_client::registry::{Codec, Encoder, Resolved};
 use jackdaw_schemas::{Format, MAX_REFERENCES, MAX_RESOLVED_BYTES, Schema, protobuf_imports};
 use jackdaw_security::encoding::Undecodable;
 use serde_json::Value;
@@ -42,7 +42,12 @@ impl SchemaFile {
 
     /// The codec for payloads without a schema id.
     pub fn codec(&self, message: Option<&str>) -> Result<Codec, CliError> {
-        Codec::new(&self.resolve()?, None, message).map_err(|error| self.error(error))
+        Codec::new(&self.resolve()?, message).map_err(|error| self.error(error))
+    }
+
+    /// The encoder for payloads without a schema id.
+    pub fn encoder(&self, message: Option<&str>) -> Result<Encoder, CliError> {
+        Encoder::new(&self.resolve()?, None, message).map_err(|error| self.error(error))
     }
 
     /// Reads the imports of a Protobuf file.

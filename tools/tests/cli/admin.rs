@@ -22,7 +22,7 @@ impl Cli {
     pub(super) fn numbered(&self, topic: &str, count: i32) {
         self.ok(&["topic", "create", topic, "-p", "1"]);
         let line = |n: i32| format!("{{\"value\":\"{n}\",\"timestamp\":{}}}\n", 1000 * n);
-        self.write(&["produce", topic, "--json"], &(1..=count).map(line).collect::<String>());
+        self.write(&["produce", topic, "--json", "--keep-timestamps"], &(1..=count).map(line).collect::<String>());
     }
 }
 

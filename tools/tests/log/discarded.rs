@@ -53,7 +53,7 @@ fn printed_records_are_produced_again_without_any_change() {
                "headers_base64": ["b", "AP8=", "b", null, "a", ""]}),
         json!({"partition": 1, "ts": 1_700_000_000_001_i64, "key": null, "payload": "{ \"a\" :\n1 }"}),
     ];
-    let produce = ["produce", "orders", "--json"];
+    let produce = ["produce", "orders", "--json", "--keep-timestamps"];
     jackdaw(&produce, &original.map(|record| format!("{record}\n")).concat());
     let segment = "00000000000000000000.log";
     let entry = stray(broker.data_dir(), &[]);

@@ -1,9 +1,9 @@
-//! Keys and values to JSON and back.
+//! Keys and values to JSON.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use jackdaw_schemas::framing::{self, FIRST_MESSAGE, Framed, KEY_HEADER, SchemaId, VALUE_HEADER};
+use jackdaw_schemas::framing::{FIRST_MESSAGE, Framed, KEY_HEADER, SchemaId, VALUE_HEADER};
 use jackdaw_schemas::{Error, Schema};
 
 use super::{Registry, RegistryError, Resolved, Typed};
@@ -37,28 +37,20 @@ impl Part {
     }
 }
 
-/// Encodes and decodes with one schema.
+/// Decodes with one schema.
 pub struct Codec {
     schema: Schema,
     message: Vec<u32>,
     /// The user has named the message, so the indexes in records, which may be those of another file, do not count.
     is_named: bool,
-    prefix: Vec<u8>,
 }
 
 impl Codec {
-    /// Without an id, it writes bare payloads. `message` names a Protobuf message other than the first.
-    pub fn new(schema: &Resolved, id: Option<i32>, message: Option<&str>) -> Result<Codec, Error> {
+    /// `message` names a Protobuf message other than the first.
+    pub fn new(schema: &Resolved, message: Option<&str>) -> Result<Codec, Error> {
         let (schema, is_named) = (schema.parse()?, message.is_some());
         let message = message.map_or_else(|| Ok(FIRST_MESSAGE.to_vec()), |name| schema.message_path(name))?;
-        let prefix = id.map(|id| framing::prefix(id, schema.format(), &message)).unwrap_or_default();
-        Ok(Codec { schema, message, is_named, prefix })
-    }
-
-    pub fn encode(&self, json: &[u8]) -> Result<Vec<u8>, String> {
-        let json = str::from_utf8(json).map_err(|error| format!("JSON must be UTF-8: {error}"))?;
-        let payload = self.schema.encode(&self.message, json).map_err(|error| error.to_string())?;
-        Ok([&self.prefix[..], &payload].concat())
+        Ok(Codec { schema, message, is_named })
     }
 
     /// Decodes a bare payload, or else one with any schema id. The bare form comes first, because Avro can begin with the

@@ -83,7 +83,7 @@ impl Draft {
         for (label, part, data, selector, message) in parts {
             let (Some(data), Some(selector)) = (data, selector) else { continue };
             let invalid = |reason: String| Problem::invalid(format!("{label}: {reason}."));
-            let codec = visit.registry()?.codec(&selector.parse().map_err(invalid)?, given(message)).await?;
+            let codec = visit.registry()?.encoder(&selector.parse().map_err(invalid)?, given(message)).await?;
             *data = codec.encode(data).map_err(invalid)?;
             // The header of a copied record would override the new schema id.
             record.headers.retain(|(name, _)| name != part.header());

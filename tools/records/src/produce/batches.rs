@@ -30,8 +30,6 @@ const RECORD_OVERHEAD: usize = 32;
 const REFRESH: Duration = Duration::from_secs(5);
 /// Requests have room for no longer time: 24 days, in seconds.
 const LONGEST_TIMEOUT: u64 = i32::MAX as u64 / 1000;
-/// How long a partition is looked for that a line names: it may have been added just now.
-const HEARSAY: Duration = Duration::from_secs(1);
 
 /// How records are batched and sent.
 pub struct Settings {
@@ -106,7 +104,6 @@ async fn write_chunks(
         sticky_bytes: settings.sticky_bytes,
         sticky_sent: 0,
         topic: follow(client, topic),
-        missing: None,
         filling: HashMap::new(),
         filling_bytes: 0,
         oldest: None,
@@ -193,8 +190,6 @@ struct Batches {
     /// The bytes sent to the current sticky partition.
     sticky_sent: usize,
     topic: watch::Receiver<Topic>,
-    /// The first partition that was looked for in vain.
-    missing: Option<i32>,
     filling: HashMap<i32, Filling>,
     filling_bytes: usize,
     /// When the oldest record in `filling` came.
@@ -256,19 +251,15 @@ impl Batches {
 
     /// Takes a line, or nothing of it if it is dropped before its end.
     async fn take(&mut self, line: Line) {
-        if let (None, Ok(Input { partition: Some(index), .. })) = (self.fixed, &line.parsed) {
-            self.look_for(*index).await;
-        }
-        let placed = line.parsed.and_then(|input| Ok((self.place(&input)?, input)));
-        let (partition, input) = match placed {
-            Ok(placed) => placed,
+        let input = match line.parsed {
+            Ok(input) => input,
             Err(reason) => {
                 self.count(line.number);
                 self.shared.failed.fetch_add(1, Ordering::Relaxed);
                 return output::complain(&format_args!("line {} not written: {reason}", line.number));
             }
         };
-        let size = size_of(&input);
+        let (partition, size) = (self.place(&input), size_of(&input));
         if self.filling.get(&partition).is_some_and(|filling| filling.builder.size() + size > self.limit) {
             self.seal(partition).await;
         }
@@ -302,32 +293,13 @@ impl Batches {
     fn spread_over(&mut self, topic: &Topic) {
         self.partitions = topic.partitions.len() as i32;
         self.sticky.choose_among(led(topic));
-        self.missing = None;
     }
 
-    async fn look_for(&mut self, index: i32) {
-        let started = Instant::now();
-        while index >= self.partitions && self.missing.is_none_or(|missing| index < missing) {
-            if let Ok(topic) = self.shared.client.topic(&self.shared.topic).await {
-                self.spread_over(&topic);
-            }
-            if started.elapsed() > HEARSAY {
-                self.missing = Some(index);
-            } else if index >= self.partitions {
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-        }
-    }
-
-    fn place(&self, input: &Input) -> Result<i32, String> {
-        let last = self.partitions - 1;
+    fn place(&self, input: &Input) -> i32 {
         match (self.fixed.or(input.partition), &input.key) {
-            (Some(partition), _) if partition > last => {
-                Err(format!("partition {partition} does not exist, the last is {last}"))
-            }
-            (Some(partition), _) => Ok(partition),
-            (None, Some(key)) => Ok(partition_of_key(key, self.partitions)),
-            (None, None) => Ok(self.sticky.current()),
+            (Some(partition), _) => partition,
+            (None, Some(key)) => partition_of_key(key, self.partitions),
+            (None, None) => self.sticky.current(),
         }
     }
 

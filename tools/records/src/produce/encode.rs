@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use jackdaw_client::registry::{Codec, Selector};
+use jackdaw_client::registry::{Encoder, Selector};
 use jackdaw_terminal::output::CliError;
 use jackdaw_terminal::registry::{ClientConfig, RegistryArgs};
 use jackdaw_terminal::schema_file::SchemaFile;
@@ -39,18 +39,18 @@ impl EncodeArgs {
         self.key_schema.is_some() || self.key_schema_file.is_some()
     }
 
-    /// The codecs of the key and the value.
-    pub(super) async fn codecs(&self, config: &ClientConfig) -> Result<[Option<Codec>; 2], CliError> {
-        let codec = async |selector: &Option<Selector>, file: &Option<PathBuf>, message: &Option<String>| {
+    /// The encoders of the key and the value.
+    pub(super) async fn encoders(&self, config: &ClientConfig) -> Result<[Option<Encoder>; 2], CliError> {
+        let encoder = async |selector: &Option<Selector>, file: &Option<PathBuf>, message: &Option<String>| {
             Ok::<_, CliError>(match (selector, file) {
-                (Some(selector), _) => Some(self.registry.open(config)?.codec(selector, message.as_deref()).await?),
-                (None, Some(path)) => Some(SchemaFile::read(path, None)?.codec(message.as_deref())?),
+                (Some(selector), _) => Some(self.registry.open(config)?.encoder(selector, message.as_deref()).await?),
+                (None, Some(path)) => Some(SchemaFile::read(path, None)?.encoder(message.as_deref())?),
                 (None, None) => None,
             })
         };
         Ok([
-            codec(&self.key_schema, &self.key_schema_file, &self.key_message).await?,
-            codec(&self.value_schema, &self.value_schema_file, &self.value_message).await?,
+            encoder(&self.key_schema, &self.key_schema_file, &self.key_message).await?,
+            encoder(&self.value_schema, &self.value_schema_file, &self.value_message).await?,
         ])
     }
 }

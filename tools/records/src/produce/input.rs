@@ -7,7 +7,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use base64::Engine;
 use encoding_rs::{Encoding, UTF_8};
 use encoding_rs_io::DecodeReaderBytesBuilder;
-use jackdaw_client::registry::{Codec, Part};
+use jackdaw_client::registry::{Encoder, Part};
 use jackdaw_terminal::{output, timestamp};
 use serde::de::{Deserialize, DeserializeOwned, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
@@ -26,6 +26,7 @@ pub struct Input {
     pub key: Option<Vec<u8>>,
     pub value: Option<Vec<u8>>,
     pub headers: Vec<(String, Option<Vec<u8>>)>,
+    /// The topic must have it.
     pub partition: Option<i32>,
     pub timestamp: Option<i64>,
 }
@@ -49,13 +50,22 @@ pub(super) struct RecordOptions {
     /// They follow the line's own headers.
     pub(super) headers: Vec<(String, String)>,
     pub(super) empty_is_null: bool,
+    pub(super) ignores_partitions: bool,
+    pub(super) renews_timestamps: bool,
+}
+
+impl RecordOptions {
+    fn clear_ignored(&self, input: &mut Input) {
+        input.partition.take_if(|_| self.ignores_partitions);
+        input.timestamp.take_if(|_| self.renews_timestamps);
+    }
 }
 
 /// The schemas of the parts that are given as JSON and written encoded.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Schemas<'a> {
-    pub(super) key: Option<&'a Codec>,
-    pub(super) value: Option<&'a Codec>,
+    pub(super) key: Option<&'a Encoder>,
+    pub(super) value: Option<&'a Encoder>,
 }
 
 /// A line and what became of it.
@@ -141,6 +151,31 @@ pub(super) fn read_lines(
     }
 }
 
+/// Reads only the partition and the timestamp of each JSON line. It skips what is invalid, which [`read_lines`] reports.
+pub(super) fn scan(input: impl Read, options: &RecordOptions, mut visit: impl FnMut(u64, &Input)) -> io::Result<()> {
+    #[derive(serde::Deserialize)]
+    struct Placement<'a> {
+        partition: Option<i32>,
+        #[serde(borrow, alias = "ts")]
+        timestamp: Option<&'a RawValue>,
+    }
+    let mut input = BufReader::with_capacity(READ_BUFFER, transcoded(input)?.0);
+    for number in 1.. {
+        let line = next_line(&mut input, number)?;
+        if line.is_empty() {
+            break;
+        }
+        if let Ok(Placement { partition, timestamp }) = serde_json::from_slice(&line)
+            && let Ok(timestamp) = timestamp.map_or(Ok(None), timestamp_of)
+        {
+            let mut placed = Input { partition, timestamp, ..Input::default() };
+            options.clear_ignored(&mut placed);
+            visit(number, &placed);
+        }
+    }
+    Ok(())
+}
+
 /// The input without its byte order mark, and whether it is converted from UTF-16. All other bytes are unchanged.
 fn transcoded<'a>(input: impl Read + 'a) -> io::Result<(Box<dyn Read + 'a>, bool)> {
     // The decoder waits for three bytes, which would hold back a shorter first line of a pipe.
@@ -196,17 +231,18 @@ pub(super) fn parse(
         },
         Layout::Json => json(&line, &mut schemas)?,
     };
+    options.clear_ignored(&mut input);
     input.key = input.key.or_else(|| options.key.clone().map(String::into_bytes));
     input.headers.extend(options.headers.iter().map(|(name, value)| (name.clone(), Some(value.clone().into_bytes()))));
-    for (part, field, codec) in
+    for (part, field, encoder) in
         [(Part::Key, &mut input.key, schemas.key), (Part::Value, &mut input.value, schemas.value)]
     {
-        let empty: &[u8] = if codec.is_some() && *layout == Layout::Json { b"\"\"" } else { b"" };
+        let empty: &[u8] = if encoder.is_some() && *layout == Layout::Json { b"\"\"" } else { b"" };
         field.take_if(|data| options.empty_is_null && data == empty);
-        if let (Some(data), Some(codec)) = (field, codec) {
+        if let (Some(data), Some(encoder)) = (field, encoder) {
             // The encoder sees a single line, so its line number would mislead.
             let explain = |reason: String| reason.replace(" line 1,", " line 1").replace(" line 1 column", " column");
-            *data = codec.encode(data).map_err(|reason| format!("{}: {}", part.name(), explain(reason)))?;
+            *data = encoder.encode(data).map_err(|reason| format!("{}: {}", part.name(), explain(reason)))?;
             // The header of a copied record would override the new schema id.
             input.headers.retain(|(name, _)| name != part.header());
         }
@@ -309,15 +345,7 @@ fn set_field(input: &mut Input, field: &str, raw: &RawValue, schemas: &mut Schem
                 return Err("a partition cannot be negative".to_owned());
             }
         }
-        "timestamp" => {
-            let text = serde_json::from_str::<&str>(raw.get()).ok();
-            input.timestamp = match text.and_then(|text| text.parse::<jiff::Timestamp>().ok()) {
-                Some(time) => Some(time.as_millisecond()),
-                None => {
-                    typed(raw, r#"milliseconds since 1970 without quotes, or a time such as "2026-01-31T12:00:00Z""#)?
-                }
-            };
-        }
+        "timestamp" => input.timestamp = timestamp_of(raw)?,
         // `consume --json` prints these, and they mean nothing here.
         "topic" | "offset" | "tstype" | "broker" => {}
         _ => {
@@ -326,6 +354,14 @@ fn set_field(input: &mut Input, field: &str, raw: &RawValue, schemas: &mut Schem
         }
     }
     Ok(())
+}
+
+fn timestamp_of(raw: &RawValue) -> Result<Option<i64>, String> {
+    let text = serde_json::from_str::<&str>(raw.get()).ok();
+    match text.and_then(|text| text.parse::<jiff::Timestamp>().ok()) {
+        Some(time) => Ok(Some(time.as_millisecond())),
+        None => typed(raw, r#"milliseconds since 1970 without quotes, or a time such as "2026-01-31T12:00:00Z""#),
+    }
 }
 
 /// The value of a field that may be null.
