@@ -10,6 +10,7 @@ mod messages;
 mod mistakes;
 mod paging;
 mod process;
+mod produce;
 mod repetitions;
 mod schemas;
 mod security;

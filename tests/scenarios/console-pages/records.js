@@ -34,7 +34,7 @@ module.exports = async (ui, cluster) => {
     await page.goto("/topics/notes/produce");
     await page.getByLabel("Key", { exact: true }).fill(MARKUP);
     await page.locator("[name=value]").fill(MARKUP);
-    await page.getByLabel(/^Headers/).fill(`${MARKUP}: ${MARKUP}`);
+    await fill({ header_0_name: MARKUP, header_0_value: MARKUP });
     await click("button", "Produce record");
     await see("Produced to partition");
     assert.equal(run(["consume", "notes", "--from-beginning", "--exit"]), `${MARKUP}\n`);
@@ -60,7 +60,7 @@ module.exports = async (ui, cluster) => {
   await check("schema-diff", () => click("link", "Compare with version 1").then(() => see(/\+ +"type": "long"/)));
   await check("encode", async () => {
     await page.goto("/topics/notes/produce");
-    assert.equal(await page.getByLabel("Format").inputValue(), "schema");
+    assert.equal(await page.getByLabel("Value format").inputValue(), "schema");
     await page.getByLabel("Null value").check();
     assert.ok(await page.locator("[name=value]").isDisabled());
     await page.getByLabel("Null value").uncheck();
@@ -82,6 +82,7 @@ module.exports = async (ui, cluster) => {
     await page.locator(".record summary").click();
     await click("link", "Produce again");
     await page.getByLabel(/^Topic/).and(page.locator("input")).fill("copies");
+    await click("button", "Preview");
   });
   await check("produced-again", async () => {
     await click("button", "Produce record");
@@ -108,6 +109,7 @@ module.exports = async (ui, cluster) => {
   await check("produce-binary-again", async () => {
     await page.goto("/topics/nested/messages/0/0");
     await click("link", "Produce again");
+    await click("button", "Preview");
     await click("button", "Produce record");
     await see("at offset 4");
     const { key_base64, payload_base64, headers_base64 } = lastRecord("nested");

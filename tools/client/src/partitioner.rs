@@ -29,6 +29,11 @@ pub fn partition_of_key(key: &[u8], count: i32) -> i32 {
     positive % count.max(1)
 }
 
+/// The partition of a key with librdkafka's default partitioner, `consistent_random`. For an empty key, it is random.
+pub fn librdkafka_partition_of_key(key: &[u8], count: i32) -> Option<i32> {
+    (!key.is_empty()).then(|| (crc32fast::hash(key) % count.max(1) as u32) as i32)
+}
+
 /// Records without a key stay on one partition until its batch is sent, so that batches fill up (KIP-480).
 #[derive(Debug)]
 pub struct Sticky {

@@ -10,9 +10,10 @@ use axum::response::{IntoResponse, Response};
 const CSS: &str = "text/css; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
-const ASSETS: [(&str, &str, &str); 11] = [
+const ASSETS: [(&str, &str, &str); 12] = [
     ("console.css", CSS, include_str!("../assets/console.css")),
     ("messages.css", CSS, include_str!("../assets/messages.css")),
+    ("record-form.css", CSS, include_str!("../assets/record-form.css")),
     ("console.js", SCRIPT, include_str!("../assets/console.js")),
     ("forms.js", SCRIPT, include_str!("../assets/forms.js")),
     ("messages.js", SCRIPT, include_str!("../assets/messages.js")),

@@ -1,4 +1,4 @@
-//! The message browser and the form that produces a record.
+//! The message browser.
 
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::batch::now_ms;
@@ -101,21 +101,6 @@ fn the_live_tail_returns_only_new_records() {
 }
 
 #[test]
-fn the_form_produces_text_hex_and_tombstones_and_rejects_invalid_input() {
-    let broker = Broker::shared();
-    run(&broker, &["topic", "create", "console-form"], "");
-    let console = Console::start(&broker, &[]);
-    let post = |form: &[(&str, &str)]| console.post("/topics/console-form/produce", form).status;
-    assert_eq!(post(&[("value", "a\r\nb"), ("headers", "one: 1\r\ntwo: x:y")]), 303);
-    assert_eq!(post(&[("key", "6b"), ("value", "68 69"), ("encoding", "hex")]), 303);
-    assert_eq!(post(&[("key", "k"), ("value", "ignored"), ("tombstone", "true")]), 303);
-    assert_eq!(post(&[("value", "{"), ("encoding", "json")]), 400);
-    assert_eq!(post(&[("headers", "no colon")]), 400);
-    let consumed = run(&broker, &["consume", "console-form", "--from-beginning", "--exit", "-f", "%k|%S|%s|%h;"], "");
-    assert_eq!(consumed.out, "|3|a\nb|one=1,two=x:y;k|2|hi|;k|-1||;");
-}
-
-#[test]
 fn pages_keep_the_order_of_each_partition_if_timestamps_do_not_ascend() {
     let broker = Broker::shared();
     let (mut client, now) = (broker.client(), now_ms());
@@ -142,7 +127,10 @@ fn a_search_finds_any_part_of_a_value_or_a_header() {
     let broker = Broker::shared();
     run(&broker, &["produce", "console-search"], &format!("long {}Äpfel\n", "x".repeat(50_000)));
     let console = Console::start(&broker, &[]);
-    console.post("/topics/console-search/produce", &[("key", "k1"), ("value", "short"), ("headers", "trace: a7f")]);
+    console.post(
+        "/topics/console-search/produce",
+        &[("key", "k1"), ("value", "short"), ("header_0_name", "trace"), ("header_0_value", "a7f")],
+    );
     for (term, expected) in [("äPFEL", "long"), ("trace", "short"), ("7f", "short"), ("o", "shortlong"), ("k1", "")] {
         assert_eq!(all_values(&console, "console-search", &format!("?term={}", encoded(term))).concat(), expected);
     }
@@ -269,25 +257,4 @@ fn a_download_has_all_matches_in_order_and_can_be_produced_again() {
     assert_eq!((lines.lines().count(), read("console-import", "0")), (200, read("console-export", "100")));
     assert!(!page.contains("Produce again"));
     assert_eq!(console.get("/topics/console-export/messages.jsonl?filter=id").status, 400);
-}
-
-#[test]
-fn a_record_that_is_produced_again_keeps_the_bytes_of_each_unedited_part() {
-    let broker = Broker::shared();
-    let record = r#"{"key":"","value":"a\r\nb","headers_base64":["a:b","AP8=","n",null],"partition":0}"#;
-    run(&broker, &["produce", "console-again", "--json"], record);
-    run(&broker, &["topic", "create", "console-other", "-p", "1"], "");
-    let console = Console::start(&broker, &[]);
-    let form = console.page("/topics/console-again/produce?source=console-again/0/0");
-    assert!(form.contains("\na&#10;b</textarea>") && form.contains("a:b: 00 ff&#10;n: null<"), "{form}");
-    let produce = |value, headers| {
-        let form = [("source", "console-again/0/0"), ("topic", "console-other"), ("encoding", "text")];
-        let form = [&form[..], &[("value", value), ("headers", headers)]].concat();
-        assert_eq!(console.post("/topics/console-again/produce", &form).status, 303);
-        run(&broker, &["consume", "console-other", "-o-1", "-n1", "--json"], "").out
-    };
-    let unedited = produce("a\r\nb", "a:b: 00 ff\r\nn: null");
-    assert!(unedited.contains(r#"["a:b","AP8=","n",null],"key":"","payload":"a\r\nb""#), "{unedited}");
-    let edited = produce("c", "new: 1\r\na:b: 00 ff");
-    assert!(edited.contains(r#"["new","MQ==","a:b","AP8="],"key":"","payload":"c""#), "{edited}");
 }

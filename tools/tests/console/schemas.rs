@@ -110,7 +110,7 @@ fn the_produce_form_selects_the_subjects_of_its_topic() {
     let broker = Options::new().set("schema.registry.listener", &url).start();
     run(&broker, &["topic", "create", "t"], "");
     let console = Console::start(&broker, &["--schema-registry", &url]);
-    for (subject, selection) in [("t-value", "value=\"schema\" selected"), ("t-key", "value=\"t-key\"")] {
+    for (subject, selection) in [("t-value", "value=\"t-value\""), ("t-key", "value=\"t-key\"")] {
         assert!(!console.page("/topics/t/produce").contains(selection));
         register(&broker, &url, subject, V1);
         assert!(console.page("/topics/t/produce").contains(selection));

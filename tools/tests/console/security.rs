@@ -227,7 +227,7 @@ fn markup_and_hidden_characters_in_records_stay_text() {
     run(&broker, &["topic", "create", "console-markup"], "");
     let console = Console::start(&broker, &[]);
     let text = "\"></textarea><script>alert(1)</script>\u{202e}\u{1b}";
-    let form = [("key", text), ("value", text), ("headers", &format!("{text}: {text}"))];
+    let form = [("key", text), ("value", text), ("header_0_name", text), ("header_0_value", text)];
     assert_eq!(console.post("/topics/console-markup/produce", &form).status, 303);
     let pages = [
         console.page(&format!("/topics/console-markup/messages?key={0}&term={0}", encoded(text))),

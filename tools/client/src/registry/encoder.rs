@@ -1,7 +1,7 @@
 //! Keys and values from JSON.
 
 use jackdaw_schemas::framing::{self, FIRST_MESSAGE, Framed};
-use jackdaw_schemas::{Error, Schema};
+use jackdaw_schemas::{Error, Format, Schema};
 
 use super::{Registry, RegistryError, Resolved, Selector};
 
@@ -29,6 +29,11 @@ impl Encoder {
         let json = schema.decode(&message, payload)?;
         let prefix = data.strip_suffix(payload).unwrap_or_default().to_vec();
         Ok((json, Encoder { schema, message: message.into_owned(), prefix }))
+    }
+
+    /// The full name of its Protobuf message.
+    pub fn message_name(&self) -> Option<String> {
+        self.schema.record_name(&self.message).filter(|_| self.schema.format() == Format::Protobuf)
     }
 
     /// The complete key or value, or why the JSON does not fit the schema.
