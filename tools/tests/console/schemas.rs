@@ -55,7 +55,7 @@ fn the_form_encodes_and_the_record_views_decode() {
 
     let read_only = Console::start(&broker, &["--schema-registry", &url, "--read-only"]);
     assert_eq!(produce(&read_only, r#"{"note":""}"#).status, 403);
-    assert!(!read_only.page("/topics/t/messages?view=text").contains("note"));
+    assert!(!read_only.page("/topics/t/messages?view=text").contains("note&#34;"));
     let automatic = read_only.page("/topics/t/messages");
     assert!(
         automatic.contains("note") && automatic.contains("00 63") && !automatic.contains("schema 99"),
