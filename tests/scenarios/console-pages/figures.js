@@ -9,7 +9,7 @@ module.exports = async (ui, { run }) => {
   run(["produce", "orders", "-p", "3"], "a\n".repeat(5000));
   await ui.openConsole({ pageOptions: { timezoneId: "Asia/Tokyo" } });
   await ui.signIn();
-  const { page, check, click } = ui;
+  const { page, check } = ui;
 
   await check("partial-lag", async () => {
     await page.goto("/groups/detail?name=billing");
@@ -21,10 +21,11 @@ module.exports = async (ui, { run }) => {
   });
 
   await check("sorted-and-searched", async () => {
+    const heading = page.locator("thead a", { hasText: /^Partition$/ });
     const firstPartition = (text) => page.locator("#details tbody tr:first-child td:first-of-type", { hasText: text }).waitFor();
-    await click("link", "Partition");
+    await heading.click();
     await firstPartition(/^0$/);
-    await click("link", "Partition");
+    await heading.click();
     await firstPartition(/^119$/);
     await page.getByRole("searchbox").fill("107");
     await ui.see("the search hides 119 more");
