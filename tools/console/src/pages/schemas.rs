@@ -10,7 +10,7 @@ use jackdaw_client::registry::{Reference, Setting, Version, Versioned};
 use serde::Deserialize;
 use tokio::time::{Instant, timeout_at};
 
-use super::listing::{Listing, Pager};
+use super::listing::{Arranged, Cell, Column, Headings, Listing, Pager};
 use crate::show::{Number, Text};
 use crate::visit::{Outcome, Problem, Visit};
 
@@ -24,6 +24,7 @@ struct Subjects<'a> {
     q: &'a str,
     can_change: bool,
     total: usize,
+    headings: Headings,
     rows: Vec<(String, Option<Latest>)>,
     pager: Pager,
 }
@@ -36,17 +37,18 @@ struct Latest {
 
 pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Query<Listing>) -> Outcome {
     let registry = visit.registry()?;
-    let mut names = registry.subjects(None, false).await?;
-    let (total, matches) = (names.len(), listing.matcher());
-    names.retain(|name| matches(name));
-    let (names, pager) = listing.page(&visit, names);
+    let names = registry.subjects(None, false).await?;
+    let total = names.len();
+    // The other columns take a request for each subject, so they are read only for one page.
+    let columns = [Column::ascending("Subject", "", "")];
+    let Arranged { headings, rows: names, pager } = listing.arrange(&visit, &columns, names, |name, _| Cell::text(name));
     let mut rows: Vec<_> = names.into_iter().map(|name| (name, None)).collect();
     let deadline = Instant::now() + DETAILS_TIMEOUT;
     for (name, latest) in &mut rows {
         let Ok(found) = timeout_at(deadline, registry.version(name, Version::Latest, false)).await else { break };
         *latest = found.ok().map(|it| Latest { format: it.definition.format.name(), version: it.version, id: it.id });
     }
-    visit.page("Schemas", &Subjects { q: &listing.q, can_change: !visit.gate.read_only, total, rows, pager })
+    visit.page("Schemas", &Subjects { q: &listing.q, can_change: !visit.gate.read_only, total, headings, rows, pager })
 }
 
 #[derive(Debug, Default, Deserialize)]
