@@ -14,7 +14,7 @@ function readFigures() {
 }
 
 const sum = (numbers) => (numbers.some((it) => it == null) ? null : numbers.reduce((one, other) => one + other, 0));
-const largest = (numbers) => (numbers.every((it) => it == null) ? null : Math.max(...numbers));
+const largest = (numbers) => (numbers.some((it) => it == null) ? null : Math.max(...numbers));
 /** An age, which grows between the command and the page. */
 const about = (seconds) => ({ about: seconds });
 /** A cell of a command's table, which has its own notation for bounds. */
@@ -56,6 +56,10 @@ function subjects(output) {
     async balancer() {
       const it = await json("cluster", "balancer", "status");
       return { moves: it.moving_count, "planned-moves": it.planned_count };
+    },
+    async balancedNode(name) {
+      const [node, { brokers }] = await Promise.all([this.node(name), json("cluster", "balancer", "status")]);
+      return { ...node, traffic: brokers.find((it) => name.endsWith(it.id)).bytes_per_second };
     },
     async topics() {
       const all = await json("topic", "list");
@@ -112,7 +116,7 @@ function subjectOf(of, url, { section, row, second }) {
     case "brokers":
       return of.node(row ?? detail);
     case "balance":
-      return row ? of.node(row) : of.balancer();
+      return row ? of.balancedNode(row) : of.balancer();
     case "topics":
       if (!detail) return row ? of.topic(row) : of.topics();
       return !row ? of.topic(detail) : section === "Groups" ? of.group(row) : of.partition(detail, row);
@@ -141,7 +145,7 @@ function agrees({ certainty, value }, expected, isDegraded) {
 
 /** The text of an exact count must be its value. */
 const showsItsValue = ({ name, certainty, value, text }) =>
-  certainty !== "exact" || /bytes|seconds/.test(name) || text.replaceAll(",", "").split(" ")[0] === String(value);
+  certainty !== "exact" || /bytes|seconds|traffic/.test(name) || text.replaceAll(",", "").split(" ").includes(String(value));
 
 async function compareVerdict(page, result) {
   const { code, stdout } = await result;

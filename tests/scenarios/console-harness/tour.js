@@ -36,6 +36,10 @@ async function tour(ui, { run, start, eventually, json }) {
     await Promise.all([page.waitForEvent("download"), click("link", "Download the value")]);
   });
   await check("produce-again", () => click("link", "Produce again").then(() => page.waitForURL(/produce/)));
+  await check("download-without-scripts", async () => {
+    await page.goto(`${topic}/messages`);
+    await Promise.all([page.waitForEvent("download"), page.evaluate((url) => location.assign(url), `${topic}/messages.jsonl`)]);
+  });
   await visit("record-in-hex", `/topics/${TOPICS.protobuf}/messages/0/0?view=hex`, "Download the value");
   await visit("produce", `/topics/${TOPICS.json}/produce`, "Headers");
   await visit("subjects", "/schemas", "PROTOBUF");
