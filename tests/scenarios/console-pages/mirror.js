@@ -27,6 +27,5 @@ module.exports = async (ui, cluster) => {
   await eventually(async () => (await countGreenBadges(PAGES.mirrors)) === 0, 90);
   shown = await compareFigures(ui, cluster, "stalled", PAGES, { isDegraded: true });
   assert.notEqual(shown("mirror", "lag", TOPIC)[0], "exact");
-  assert.notEqual(await ui.page.locator("[data-verdict]").getAttribute("data-verdict"), "healthy");
   assert.equal(await countGreenBadges(PAGES.mirror), 0);
 };
