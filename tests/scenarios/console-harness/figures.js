@@ -89,6 +89,10 @@ function subjects(output) {
       const seconds = it ? largest(it.offsets.map((partition) => partition.lag_seconds)) : null;
       return { lag: cell(list, name, "LAG"), members: it?.members.length, "lag-seconds": about(seconds) };
     },
+    async groupInTopic(name, topic) {
+      const offsets = (await groupOf(name))?.offsets.filter((it) => it.topic === topic) ?? [{}];
+      return { lag: sum(offsets.map((it) => it.lag)), "lag-seconds": about(largest(offsets.map((it) => it.lag_seconds))) };
+    },
     async groupPartition(group, topic, index) {
       const it = (await groupOf(group)).offsets.find((it) => it.topic === topic && it.partition === Number(index));
       const lag = it.lag ?? (it.max_lag === null ? null : it.max_lag && `<=${it.max_lag}`);
@@ -119,7 +123,7 @@ function subjectOf(of, url, { section, row, second }) {
       return row ? of.balancedNode(row) : of.balancer();
     case "topics":
       if (!detail) return row ? of.topic(row) : of.topics();
-      return !row ? of.topic(detail) : section === "Groups" ? of.group(row) : of.partition(detail, row);
+      return !row ? of.topic(detail) : section === "Groups" ? of.groupInTopic(row, detail) : of.partition(detail, row);
     case "groups":
       if (!detail) return row ? of.group(row) : of.cluster();
       return row ? of.groupPartition(name, row, second) : of.group(name);
@@ -143,9 +147,9 @@ function agrees({ certainty, value }, expected, isDegraded) {
   return value === number && (certainty === "exact" || isDegraded);
 }
 
-/** The text of an exact count must be its value. */
+/** The text of an exact count must have its value, which may be in words if it is zero. */
 const showsItsValue = ({ name, certainty, value, text }) =>
-  certainty !== "exact" || /bytes|seconds|traffic/.test(name) || text.replaceAll(",", "").split(" ").includes(String(value));
+  certainty !== "exact" || /bytes|seconds|traffic/.test(name) || Number(text.replaceAll(",", "").match(/\d+/) ?? 0) === value;
 
 async function compareVerdict(page, result) {
   const { code, stdout } = await result;
