@@ -41,7 +41,7 @@ async function tour(ui, { run, start, eventually, json }) {
     await Promise.all([page.waitForEvent("download"), page.evaluate((url) => location.assign(url), `${topic}/messages.jsonl`)]);
   });
   await visit("record-in-hex", `/topics/${TOPICS.protobuf}/messages/0/0?view=hex`, "Download the value");
-  await visit("produce", `/topics/${TOPICS.json}/produce`, "Headers");
+  await visit("produce", `/topics/${TOPICS.json}/produce`, "Produce record");
   await visit("subjects", "/schemas", "PROTOBUF");
   await check("subject", () => click("link", `${TOPICS.avro}-value`).then(() => see("timestamp-millis")));
   await visit("groups", "/groups", GROUPS.fraud);
