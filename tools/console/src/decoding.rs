@@ -7,8 +7,8 @@ use std::time::Duration;
 use jackdaw_admin::records::{Field, Record};
 use jackdaw_client::filter::{Failure, MAX_IDS, is_likely_id};
 use jackdaw_client::registry::{Decoder, Part, Read, Registry};
+use jackdaw_schemas::Format;
 use jackdaw_schemas::framing::{Framed, SchemaId};
-use jackdaw_schemas::{Format, Schema};
 
 use crate::payload::{self, Encoding, Payload};
 

@@ -100,12 +100,6 @@ impl Listing {
         if self.sort.is_empty() { Listing { sort: key.to_owned(), ..self } } else { self }
     }
 
-    /// A predicate for texts that contain the search term, in any case.
-    pub(super) fn matcher(&self) -> impl Fn(&str) -> bool + use<> {
-        let term = self.term();
-        move |text: &str| term.is_empty() || text.to_lowercase().contains(&term)
-    }
-
     fn term(&self) -> String {
         self.q.trim().to_lowercase()
     }

@@ -41,7 +41,8 @@ pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Que
     let total = names.len();
     // The other columns take a request for each subject, so they are read only for one page.
     let columns = [Column::ascending("Subject", "", "")];
-    let Arranged { headings, rows: names, pager } = listing.arrange(&visit, &columns, names, |name, _| Cell::text(name));
+    let Arranged { headings, rows: names, pager } =
+        listing.arrange(&visit, &columns, names, |name, _| Cell::text(name));
     let mut rows: Vec<_> = names.into_iter().map(|name| (name, None)).collect();
     let deadline = Instant::now() + DETAILS_TIMEOUT;
     for (name, latest) in &mut rows {
