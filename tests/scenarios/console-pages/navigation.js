@@ -21,7 +21,7 @@ module.exports = async (ui, cluster) => {
   });
   await check("broker", async () => {
     await click("link", "Node 2");
-    await see("log.retention.hours");
+    await see("log.dirs");
   });
   await check("topics", async () => {
     await page.keyboard.type("gt");
