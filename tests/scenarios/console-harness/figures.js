@@ -135,15 +135,16 @@ function subjectOf(of, url, { section, row, second }) {
 const AGE_TOLERANCE_SECONDS = 10;
 const NOTATIONS = { exact: "", "at-least": ">=", "at-most": "<=", stale: "~" };
 
-/** The JSON has no bounds. So with a fault, the page may be less certain than it, but never more. */
-function agrees({ certainty, value }, expected, isDegraded) {
+/** The JSON has no bounds. So with a fault, the page may be less certain than it, but never more. `readAt` is the page's time. */
+function agrees({ certainty, value }, expected, isDegraded, readAt) {
   if (expected === undefined) return false;
   if (typeof expected === "string") return expected === (certainty === "unknown" ? "-" : NOTATIONS[certainty] + value);
   const isAge = expected !== null && typeof expected === "object";
   const number = isAge ? expected.about : expected;
   if (number === null) return certainty !== "exact";
   if (certainty === "unknown") return isDegraded;
-  if (isAge) return Math.abs(value - number) <= AGE_TOLERANCE_SECONDS;
+  // A command that waits for a dead broker measures an age later than the page did.
+  if (isAge) return value - number <= AGE_TOLERANCE_SECONDS && number - value <= AGE_TOLERANCE_SECONDS + (Date.now() - readAt) / 1000;
   return value === number && (certainty === "exact" || isDegraded);
 }
 
@@ -173,13 +174,14 @@ async function compareFigures(ui, cluster, state, pages, { isDegraded = false } 
   async function compare(name, path) {
     const url = new URL(path, ui.origin);
     if (path === "/") resultOf("doctor", "--json");
+    const readAt = Date.now();
     await ui.page.goto(path);
     shown[name] = await ui.page.evaluate(readFigures);
     assert.notEqual(shown[name].length, 0, "the page has no figures");
     const differences = await Promise.all(
       shown[name].map(async (figure) => {
         const expected = (await subjectOf(of, url, figure))[figure.name];
-        return agrees(figure, expected, isDegraded) && showsItsValue(figure) ? [] : [`${JSON.stringify(figure)}, but the command has ${JSON.stringify(expected)}`];
+        return agrees(figure, expected, isDegraded, readAt) && showsItsValue(figure) ? [] : [`${JSON.stringify(figure)}, but the command has ${JSON.stringify(expected)}`];
       }),
     );
     assert.ok(differences.flat().length === 0, differences.flat().slice(0, 10).join("\n"));

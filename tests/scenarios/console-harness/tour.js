@@ -22,7 +22,7 @@ async function tour(ui, { run, start, eventually, json }) {
   await eventually(() => json(["group", "describe", reader])[0].offsets.length > 0);
 
   await visit("brokers", "/brokers", "Log directory");
-  await visit("broker", "/brokers/1", "log.retention.hours");
+  await visit("broker", "/brokers/1", "log.dirs");
   await visit("topics", "/topics?internal=true", TOPICS.json);
   await visit("topic", topic, GROUPS.fraud);
   await visit("topic-settings", `${topic}/settings`, "compact,delete");
