@@ -140,10 +140,16 @@ impl<T> Scheduler<T> {
     pub fn end(&mut self, now: Duration, id: PieceId) {
         let Some(piece) = self.in_flight.remove(&id) else { return self.waiting.remove(id) };
         self.last_ended_at = now;
+        self.window.note_transfer(now, piece.bytes);
         self.used -= if piece.is_overdue { 0 } else { piece.cost() };
         if let Some(time) = self.meter.end(now, piece.bytes) {
             self.window.note_time_per_mib(time);
         }
+    }
+
+    /// Must follow each journal sync, whose frame had `bulk_bytes` of heavy topics.
+    pub fn note_journaled(&mut self, now: Duration, bulk_bytes: u64) {
+        self.window.note_transfer(now, bulk_bytes);
     }
 
     /// Must precede a journal sync with small commits. Returns the bulk bytes in flight, for [`Scheduler::end_small_sync`].

@@ -80,7 +80,10 @@ impl BulkIo {
     }
 
     pub(super) fn begin_journal_sync(&self) -> JournalSync<'_> {
-        let ahead = self.device.scheduler.lock().begin_small_sync();
+        let mut scheduler = self.device.scheduler.lock();
+        // The frame's size depends on the window, which has shrunk if the device was idle.
+        self.device.admit(&mut scheduler);
+        let ahead = scheduler.begin_small_sync();
         JournalSync { device: &self.device, began: self.device.clock.monotonic(), ahead }
     }
 
@@ -106,16 +109,14 @@ impl BulkIo {
 }
 
 impl JournalSync<'_> {
-    /// Ends a sync that had small commits, and `bulk_bytes` of other topics. `has_more` if some of theirs must wait for the next one.
-    pub(super) fn end(self, bulk_bytes: u64, has_more: bool) {
+    /// Ends a sync that had `bulk_bytes` of heavy topics. `has_more` if some of theirs must wait for the next one.
+    pub(super) fn end(self, had_small_commits: bool, bulk_bytes: u64, has_more: bool) {
         let (mut scheduler, now) = (self.device.scheduler.lock(), self.device.clock.monotonic());
-        scheduler.end_small_sync(now, now - self.began, self.ahead, (bulk_bytes, has_more));
+        scheduler.note_journaled(now, bulk_bytes);
+        if had_small_commits {
+            scheduler.end_small_sync(now, now - self.began, self.ahead, (bulk_bytes, has_more));
+        }
         self.device.admit(&mut scheduler);
-    }
-
-    /// Ends a sync that shows nothing about the delay of small commits.
-    pub(super) fn skip(self) {
-        self.device.admit(&mut self.device.scheduler.lock());
     }
 }
 

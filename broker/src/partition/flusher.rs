@@ -239,11 +239,7 @@ impl Flusher {
         let has_synced = || self.dir.journal_frames() != frames;
         let (Journaled { done, mut left, postponed, has_light_topic, bulk_bytes }, duration) =
             self.measure(self.delays_commits(&job.wanted), || self.dir.journal(&logs), has_synced);
-        if has_light_topic && has_synced() {
-            sync.end(bulk_bytes, !postponed.is_empty())
-        } else {
-            sync.skip()
-        }
+        sync.end(has_light_topic && has_synced(), bulk_bytes, !postponed.is_empty());
         if !done.is_empty() {
             self.journal_syncs.record(duration);
         }

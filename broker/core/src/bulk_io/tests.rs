@@ -134,6 +134,27 @@ fn queue_of_a_very_slow_device_stays_within_the_window() {
 }
 
 #[test]
+fn device_that_has_lost_its_speed_while_idle_gets_a_short_queue() {
+    for has_commits in [false, true] {
+        let mut model = Model::new(Device::new(MS, 1_000.0), &[IMPORT], has_commits);
+        model.run(5_000 * MS);
+        let (mut scheduler, now) = (model.scheduler, model.now + 200 * MS);
+        model.requests.iter().for_each(|(id, _)| scheduler.end(model.now, *id));
+        Vec::from_iter(scheduler.in_flight.keys().copied()).into_iter().for_each(|id| scheduler.end(model.now, id));
+        if has_commits {
+            scheduler.end_small_sync(now, MS, 0, (0, false));
+        }
+        model = Model { scheduler, now, ..Model::new(Device::new(MS, 0.4), &[], false) };
+        model.works.push(IMPORT);
+        (0..2).for_each(|_| model.request(0));
+        for _ in 0..20 {
+            model.run(MS);
+            assert!(model.device.free_at - model.now < 700 * MS, "{:?}", model.device.free_at - model.now);
+        }
+    }
+}
+
+#[test]
 fn slow_small_operations_are_not_taken_for_a_slow_transfer() {
     let mut meter = Meter::default();
     for (began, ended, bytes, time) in [(0, 500, 1, None), (500, 508, MIB, Some(8 * MS))] {

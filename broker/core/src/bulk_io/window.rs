@@ -10,6 +10,9 @@
 //!
 //! Without small commits there is nothing to steer by. The window is then what the device transfers in [`IDLE_DELAY`], which is the
 //! most that the next commit waits.
+//!
+//! Both describe the device as it was, and a cloud disk can lose most of its speed while it is idle. So the window is never more than
+//! the smallest one plus what the device has [`RECENT`]ly transferred. After a pause it opens within a few pieces, or stays small.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -23,6 +26,7 @@ const GROWTH_SHARE: u64 = 64;
 const STEERED_FOR: Duration = Duration::from_millis(100);
 const IDLE_DELAY: Duration = Duration::from_millis(10);
 const IDLE_LEAST: u64 = MIB;
+const RECENT: Duration = Duration::from_millis(100);
 /// The baseline is the third slowest of this many syncs.
 const BASELINE_SYNCS: usize = 32;
 /// After this many syncs that do not count for the baseline, the next one does.
@@ -39,17 +43,31 @@ pub(super) struct Window {
     has_demand: bool,
     /// A moving average of the time in which the device transfers one MiB.
     time_per_mib: Option<Duration>,
+    /// When bulk bytes were last transferred, and the recent bytes at that time.
+    recent: (Duration, u64),
 }
 
 impl Window {
     pub(super) fn bytes(&self, now: Duration) -> u64 {
-        if !self.is_steered(now) {
+        let wanted = if !self.is_steered(now) {
             self.transferred_in(IDLE_DELAY).unwrap_or(0).clamp(IDLE_LEAST, MOST)
         } else if self.syncs_since_unhindered >= PROBE_AFTER {
             LEAST
         } else {
             self.steered
-        }
+        };
+        wanted.min(LEAST + self.recent_bytes(now))
+    }
+
+    /// Each transfer's bytes fade over [`RECENT`].
+    fn recent_bytes(&self, now: Duration) -> u64 {
+        let (at, bytes) = self.recent;
+        let left = RECENT.saturating_sub(now.saturating_sub(at));
+        bytes * left.as_micros() as u64 / RECENT.as_micros() as u64
+    }
+
+    pub(super) fn note_transfer(&mut self, now: Duration, bytes: u64) {
+        self.recent = (now, self.recent_bytes(now) + bytes);
     }
 
     fn is_steered(&self, now: Duration) -> bool {
@@ -88,7 +106,7 @@ impl Window {
             self.steered = self.steered.max(self.transferred_in(TOLERANCE).unwrap_or(0));
         } else if bulk_bytes > LEAST && duration > self.baseline() + TOLERANCE {
             self.steered -= self.steered / 4;
-        } else if has_demand {
+        } else if has_demand && self.steered <= LEAST + self.recent_bytes(now) {
             self.steered += self.steered / GROWTH_SHARE;
         }
         self.steered = self.steered.clamp(LEAST, MOST);
