@@ -190,7 +190,7 @@ fn topic_that_was_idle_goes_before_a_backlog() {
     scheduler.end(MS, backlog[0]);
     let mut woken = Vec::new();
     scheduler.admit(MS, |topic| woken.push(topic));
-    assert_eq!(woken, ["orders"]);
+    assert_eq!(woken, ["orders", "import"]);
 }
 
 #[test]
