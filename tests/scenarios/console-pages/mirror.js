@@ -28,4 +28,9 @@ module.exports = async (ui, cluster) => {
   shown = await compareFigures(ui, cluster, "stalled", PAGES, { isDegraded: true });
   assert.notEqual(shown("mirror", "lag", TOPIC)[0], "exact");
   assert.equal(await countGreenBadges(PAGES.mirror), 0);
+  await ui.page.goto(PAGES.mirrors);
+  assert.match(await ui.page.locator("main tbody").innerText(), /1 stalled/);
+  // The doctor allows the source a minute for an election.
+  const verdict = async () => (await ui.page.goto("/"), ui.page.locator("[data-verdict]").getAttribute("data-verdict"));
+  await eventually(async () => (await verdict()) !== "healthy", 120);
 };

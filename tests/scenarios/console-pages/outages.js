@@ -40,8 +40,8 @@ module.exports = async (ui, cluster) => {
   assert.equal(shown("groups", "lag", "billing")[0], "at-least");
 
   await cluster.killNode(2);
-  const { overview, brokers, topics, groups } = PAGES;
-  shown = await compareFigures(ui, cluster, "lost-quorum", { overview, brokers, topics, groups }, { isDegraded: true });
+  const { overview, brokers, topics, topic, groups } = PAGES;
+  shown = await compareFigures(ui, cluster, "lost-quorum", { overview, brokers, topics, topic, groups }, { isDegraded: true });
   assert.deepEqual(shown("overview", "brokers-online"), ["exact", 1]);
   assert.notEqual(shown("overview", "under-replicated")[0], "exact");
   assert.notEqual(shown("groups", "groups")[0], "exact");

@@ -17,6 +17,7 @@ use jackdaw_protocol::messages::{DescribeMirrorsRequest, DescribeMirrorsResponse
 use jackdaw_protocol::mirror_state::MirrorState;
 use serde::Serialize;
 
+use self::condition::Condition;
 use crate::survey::{Survey, Unknown};
 
 /// The mirrors of a cluster, by name.
@@ -174,11 +175,12 @@ impl Mirror {
         self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok().map(|at| &self.topics[at])
     }
 
-    /// The number of topics in each state, such as `1 failed, 3 mirroring`.
+    /// The number of topics in each state, such as `1 failed, 3 mirroring, 1 stalled`.
     pub fn topic_states(&self) -> String {
         let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
         for topic in &self.topics {
-            *counts.entry(topic.state.as_str()).or_default() += 1;
+            let is_stalled = matches!(self.condition_of(topic), Condition::Stalled | Condition::SourceUnreachable);
+            *counts.entry(if is_stalled { "stalled" } else { &topic.state }).or_default() += 1;
         }
         let counts: Vec<String> = counts.iter().map(|(state, count)| format!("{count} {state}")).collect();
         if counts.is_empty() { "none".to_owned() } else { counts.join(", ") }

@@ -52,7 +52,12 @@ impl TopicSummary {
         Figure::Exact(self.under_replicated).at_least_unless(self.unreachable == 0)
     }
 
-    /// The same for the partitions without a leader.
+    /// The size, of which a follower may have less than a leader that does not respond.
+    pub fn size(&self) -> Figure<u64> {
+        Figure::from(self.bytes).at_least_unless(self.records.is_some())
+    }
+
+    /// Like [`TopicSummary::under_replicated`], for the partitions without a leader.
     pub fn offline(&self) -> Figure<usize> {
         Figure::Exact(self.without_leader).at_least_unless(self.unreachable == 0)
     }
@@ -88,6 +93,11 @@ pub struct PartitionState {
 }
 
 impl PartitionState {
+    /// See [`TopicSummary::size`].
+    pub fn size(&self) -> Figure<u64> {
+        Figure::from(self.bytes).at_least_unless(self.end_offset.is_some())
+    }
+
     /// See [`Replicas::is_under_replicated`].
     pub fn is_under_replicated(&self) -> bool {
         Replicas { leader: self.leader, assigned: &self.replicas, in_sync: &self.in_sync, adding: &self.adding }

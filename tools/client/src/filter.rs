@@ -18,6 +18,7 @@ use std::ops::Range;
 
 use document::{Content, Node, Spelling};
 use literal::Literal;
+pub use literal::is_same_number;
 pub use parse::{MAX_COLUMNS, SyntaxError};
 pub use undecoded::{Census, Doubt, Failure, MAX_IDS, Reading, Undecoded, is_likely_id};
 

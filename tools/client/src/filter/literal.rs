@@ -65,6 +65,11 @@ impl Literal {
     }
 }
 
+/// Whether both are numbers, and equal in all their digits.
+pub fn is_same_number(one: &str, other: &str) -> bool {
+    Number::parse(one).zip(Number::parse(other)).is_some_and(|(one, other)| one.compare(&other).is_eq())
+}
+
 /// A decimal number of any precision: `sign` times 0.`digits` times ten to the power of `exponent`.
 #[derive(Debug, Clone)]
 struct Number {
