@@ -15,6 +15,9 @@ mod undecoded;
 use std::cell::OnceCell;
 use std::cmp::Ordering;
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU8;
+use std::sync::atomic::Ordering::Relaxed;
 
 use document::{Content, Node, Spelling};
 use literal::Literal;
@@ -22,6 +25,7 @@ pub use literal::is_same_number;
 pub use parse::{MAX_COLUMNS, SyntaxError};
 pub use undecoded::{Census, Doubt, Failure, MAX_IDS, Reading, Undecoded, is_likely_id};
 
+use crate::binary;
 use crate::registry::Part;
 
 /// The characters that an [`Excerpt`] has before its match, of its match, and after it.
@@ -52,7 +56,17 @@ pub struct FieldPath {
 
 /// Conditions that must all hold.
 #[derive(Debug, Clone)]
-pub struct FieldFilter(Vec<(FieldPath, Test)>);
+pub struct FieldFilter {
+    conditions: Vec<(FieldPath, Test)>,
+    /// For each condition, the highest [`Presence`] of its field so far.
+    presence: Arc<[AtomicU8]>,
+}
+
+enum Presence {
+    Untested,
+    Absent,
+    Found,
+}
 
 #[derive(Debug, Clone)]
 enum Test {
@@ -112,9 +126,21 @@ impl<'a> Fields<'a> {
         path::select(self.root(field.root), &field.path)
     }
 
-    /// The field's values with commas between them, in about `max_bytes`. `None` if it is missing.
+    /// Why a key or value that begins like a JSON object is not read as one.
+    fn json_error(&self, root: Root) -> Option<String> {
+        let name = [Part::Key, Part::Value].get(root as usize)?.name();
+        Some(format!("its {name} is not valid JSON: {}", self.root(root).json_error()?))
+    }
+
+    /// The field's values with commas between them, in about `max_bytes`; binary data as an integer or in hex. `None` if it is missing.
     pub fn text(&self, field: &FieldPath, max_bytes: usize) -> Option<String> {
-        let mut values = self.select(field).into_iter().map(|value| value.text(Spelling::Shown));
+        let mut values = self.select(field).into_iter().map(|value| match value.content {
+            Content::Bytes(bytes) if !binary::is_text(bytes, false) => {
+                let hex = || Vec::from_iter(bytes.iter().take(max_bytes).map(|byte| format!("{byte:02x}"))).join(" ");
+                binary::integer(bytes).map_or_else(hex, |number| number.to_string()).into()
+            }
+            _ => value.text(Spelling::Shown),
+        });
         let mut text = values.next()?.into_owned();
         while let Some(value) = values.next().filter(|_| text.len() <= max_bytes) {
             text.extend([", ", &value]);
@@ -157,25 +183,49 @@ fn add_paths(value: &Node<'_>, path: String, most: usize, paths: &mut Vec<String
 }
 
 impl FieldFilter {
+    fn new(conditions: Vec<(FieldPath, Test)>) -> FieldFilter {
+        let presence = conditions.iter().map(|_| AtomicU8::new(Presence::Untested as u8)).collect();
+        FieldFilter { conditions, presence }
+    }
+
     /// Whether a condition reads that part of a record.
     pub fn reads(&self, root: Root) -> bool {
-        self.0.iter().any(|(field, _)| field.root == root)
+        self.conditions.iter().any(|(field, _)| field.root == root)
     }
 
     /// A part that is not decoded is compared as its bytes; see [`FieldFilter::doubt`].
     pub fn matches(&self, fields: &Fields<'_>) -> bool {
-        self.0.iter().all(|(field, test)| test.holds(&fields.select(field)))
+        self.conditions.iter().zip(&*self.presence).all(|((field, test), presence)| {
+            let values = fields.select(field);
+            presence.fetch_max(if values.is_empty() { Presence::Absent } else { Presence::Found } as u8, Relaxed);
+            test.holds(&values)
+        })
     }
 
-    /// Why [`FieldFilter::matches`] may be wrong: a condition depends on a part that is not decoded, and all others hold.
-    pub fn doubt<'a>(&self, fields: &Fields<'a>) -> Option<&'a Doubt> {
-        let readings = fields.readings;
-        let doubt_of = |(field, test): &(FieldPath, Test)| {
-            readings.get(field.root as usize)?.doubt().filter(|_| !field.path.is_empty() || !test.is_about_null())
-        };
-        let doubt = self.0.iter().find_map(doubt_of)?;
-        let mut others = self.0.iter().filter(|condition| doubt_of(condition).is_none());
-        others.all(|(field, test)| test.holds(&fields.select(field))).then_some(doubt)
+    /// A field that [`FieldFilter::matches`] has tested, and never found. It may be misspelled.
+    pub fn absent_field(&self) -> Option<&str> {
+        let mut fields = self.conditions.iter().zip(&*self.presence);
+        fields.find(|(_, presence)| presence.load(Relaxed) == Presence::Absent as u8).map(|((it, _), _)| &*it.text)
+    }
+
+    /// Why [`FieldFilter::matches`] may be wrong: a condition depends on a part that is not decoded, or orders values of different
+    /// types, and all others hold.
+    pub fn doubt(&self, fields: &Fields<'_>) -> Option<Doubt> {
+        let mut first = None;
+        for (field, test) in &self.conditions {
+            let undecoded = fields.readings.get(field.root as usize).and_then(Reading::doubt);
+            if let Some(doubt) = undecoded.filter(|_| !field.path.is_empty() || !test.is_about_null()) {
+                first.get_or_insert_with(|| doubt.clone());
+            } else if let Some(error) = (!field.path.is_empty()).then(|| fields.json_error(field.root)).flatten() {
+                first.get_or_insert(Doubt::certain(error));
+            } else if let values = fields.select(field)
+                && !test.holds(&values)
+            {
+                let mismatch = values.iter().find_map(|value| test.mismatch(value))?;
+                first.get_or_insert_with(|| Doubt::certain(format!("{} {mismatch}", field.text)));
+            }
+        }
+        first
     }
 
     /// For each condition, the first value that satisfies it.
@@ -188,7 +238,7 @@ impl FieldFilter {
                 Some(Excerpt::new(&field.text, &text, range))
             })
         };
-        self.0.iter().filter_map(excerpt).collect()
+        self.conditions.iter().filter_map(excerpt).collect()
     }
 }
 
@@ -209,6 +259,13 @@ impl Test {
             }
             Test::NotEqual(literal) => literal.order_of(value) != Some(Ordering::Equal),
             Test::Compare(accepted, literal) => literal.order_of(value).is_some_and(|order| accepted.contains(&order)),
+        }
+    }
+
+    fn mismatch(&self, value: &Node<'_>) -> Option<String> {
+        match self {
+            Test::Compare(accepted, literal) if *accepted != [Ordering::Equal] => literal.mismatch(value),
+            _ => None,
         }
     }
 

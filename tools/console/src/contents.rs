@@ -74,6 +74,11 @@ impl<'a> Contents<'a> {
         Contents { wanted, reader: Mutex::new(Reader { decoding, census: Census::default() }) }
     }
 
+    /// A field of the filter that no tested record has.
+    pub(crate) fn absent_field(&self) -> Option<String> {
+        Some(self.wanted.filter.as_ref()?.absent_field()?.to_owned())
+    }
+
     /// Returns the decoding with its schemas, and the records that may match but could not be decoded.
     pub(crate) fn finish(self) -> (Option<Decoding<'a>>, Option<Undecoded>) {
         let Reader { decoding, census } = self.reader.into_inner();
@@ -143,8 +148,7 @@ impl<'a> Contents<'a> {
         let Some(filter) = filter else { return (doubt.is_none(), doubt) };
         let reads = ROOTS.map(|root| filter.reads(root));
         let readings = self.typed(record, reads, budget).await;
-        let judged =
-            with_fields(record, &readings, reads, |fields| (filter.matches(fields), filter.doubt(fields).cloned()));
+        let judged = with_fields(record, &readings, reads, |fields| (filter.matches(fields), filter.doubt(fields)));
         match judged {
             Some((false, None)) => (false, None),
             Some((is_match, of_filter)) => (is_match && doubt.is_none(), of_filter.or(doubt)),

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 /// Deeper JSON is treated as text, which protects the stack. No Avro or Protobuf value is deeper.
 const MAX_DEPTH: usize = 320;
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 pub(super) struct Node<'a> {
     pub(super) content: Content<'a>,
@@ -47,11 +48,25 @@ impl<'a> Node<'a> {
     /// Data without a schema.
     pub(super) fn plain(data: Option<&'a [u8]>) -> Node<'a> {
         let Some(data) = data else { return Content::Null.into() };
-        let json = Some(data).filter(|data| matches!(data.trim_ascii_start().first(), Some(b'{' | b'[' | b'"')));
+        let json = data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data);
+        let json = Some(json).filter(|data| matches!(data.trim_ascii_start().first(), Some(b'{' | b'[' | b'"')));
         let json = json.and_then(|data| str::from_utf8(data).ok());
         let json = json.filter(|json| serde_json::from_str::<IgnoredAny>(json).is_ok());
         json.and_then(|json| Reader { json, position: 0, meanings: &[] }.value(0))
             .unwrap_or_else(|| Content::Bytes(data).into())
+    }
+
+    /// Why data that begins like an object with a member was not parsed.
+    pub(super) fn json_error(&self) -> Option<String> {
+        let Content::Bytes(data) = self.content else { return None };
+        let json = data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data);
+        let mut start = json.iter().filter(|byte| !byte.is_ascii_whitespace()).skip_while(|byte| **byte == b'[');
+        matches!((start.next()?, start.next()?), (b'{', b'"' | b'\'')).then(|| match str::from_utf8(json) {
+            Ok(json) => {
+                serde_json::from_str::<IgnoredAny>(json).map_or_else(|it| it.to_string(), |_| "it is too deep".into())
+            }
+            Err(error) => error.to_string(),
+        })
     }
 
     pub(super) fn typed(Typed { json, meanings }: &'a Typed) -> Node<'a> {

@@ -2,16 +2,19 @@
 
 use std::cmp::Ordering;
 
-use jackdaw_schemas::typed::{Meaning, Time};
+use jackdaw_schemas::typed::{Meaning, Time, TimeForm};
 
 use super::document::{Content, Node, Spelling};
-use crate::binary;
+use crate::{binary, human};
 
 #[derive(Debug, Clone)]
 pub(super) struct Literal {
     pub(super) text: String,
     /// A number without quotes is compared as a number, also with a string of digits, which is how Protobuf's JSON has an int64.
     number: Option<Number>,
+    /// In quotes, a number equals only the same text. It is still ordered as a number, because decimals are shown in quotes.
+    is_quoted: bool,
+    /// In ISO 8601, or as `-15m` for that long before the filter was parsed.
     time: Option<Time>,
     /// It applies only to a field that its schema declares as a duration.
     duration: Option<Time>,
@@ -19,14 +22,21 @@ pub(super) struct Literal {
 
 impl Literal {
     pub(super) fn new(text: String, is_quoted: bool) -> Literal {
-        let number = Number::parse(&text).filter(|_| !is_quoted);
-        Literal { number, time: Time::parse(&text), duration: Time::parse_duration(&text), text }
+        let ago = text.starts_with('-').then(|| human::time(&text).ok()).flatten();
+        let ago = ago.map(|ms| Time { form: TimeForm::Zoned, nanos: i128::from(ms) * 1_000_000 });
+        let (number, time) = (Number::parse(&text), Time::parse(&text).or(ago));
+        Literal { number, is_quoted, time, duration: Time::parse_duration(&text), text }
     }
 
     /// How `value` compares with this. Only times, numbers and strings have an order.
     pub(super) fn order_of(&self, value: &Node<'_>) -> Option<Ordering> {
-        if let Some(number) = &self.number {
-            return self.order_of_number(value, number);
+        match (&self.number, self.is_quoted) {
+            (Some(number), false) => return self.order_of_number(value, number),
+            (Some(number), true) if is_number(value) => {
+                return Some(self.order_of_number(value, number)?.then((*value.text(Spelling::Shown)).cmp(&self.text)));
+            }
+            (None, _) if self.text.contains(',') && is_number(value) => return None,
+            _ => {}
         }
         if let Some(order) = self.order_of_time(value) {
             return Some(order);
@@ -34,14 +44,27 @@ impl Literal {
         if value.has_two_spellings() && value.text(Spelling::Json) == self.text {
             return Some(Ordering::Equal);
         }
-        let is_text = matches!(value.content, Content::String(_) | Content::Bytes(_))
-            || matches!(value.meaning, Some(Meaning::Time(_)));
+        let is_text = matches!(value.content, Content::String(_) | Content::Bytes(_)) && !value.has_two_spellings();
         Some((*value.text(Spelling::Shown)).cmp(self.text.as_str())).filter(|order| is_text || order.is_eq())
+    }
+
+    /// Why a time or a number has no order with this, as the end of a sentence.
+    pub(super) fn mismatch(&self, value: &Node<'_>) -> Option<String> {
+        let kind = match value.meaning {
+            _ if self.order_of(value).is_some() => return None,
+            Some(Meaning::Time(_)) => "a time",
+            _ if is_number(value) => "a number",
+            _ => return None,
+        };
+        let (example, quotes) = (value.text(Spelling::Shown), if self.is_quoted { "\"" } else { "" });
+        Some(format!("is {kind} such as {example:.40}, and cannot be compared with {quotes}{}{quotes}", self.text))
     }
 
     fn order_of_time(&self, value: &Node<'_>) -> Option<Ordering> {
         let (own, other) = match (value.meaning, &value.content) {
-            (Some(Meaning::Time(own)), _) => (self.time.or(self.duration)?, *own),
+            (Some(Meaning::Time(own)), _) => {
+                (if own.form == TimeForm::Duration { self.duration } else { self.time }?, *own)
+            }
             (_, Content::String(_) | Content::Bytes(_)) => (self.time?, Time::parse(&value.text(Spelling::Json))?),
             _ => return None,
         };
@@ -63,6 +86,13 @@ impl Literal {
         };
         Some(own?.compare(number))
     }
+}
+
+/// Avro's decimals and Protobuf's int64 are strings in JSON.
+fn is_number(value: &Node<'_>) -> bool {
+    matches!(value.meaning, Some(Meaning::Decimal(_)))
+        || matches!(value.content, Content::Word(_) | Content::String(_))
+            && Number::parse(&value.text(Spelling::Shown)).is_some()
 }
 
 /// Whether both are numbers, and equal in all their digits.

@@ -50,7 +50,7 @@ impl FromStr for FieldFilter {
             }
             conditions.push((parser.field()?, parser.test()?));
         }
-        Ok(FieldFilter(conditions))
+        Ok(FieldFilter::new(conditions))
     }
 }
 

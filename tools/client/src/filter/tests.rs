@@ -212,3 +212,54 @@ fn only_data_with_schemas_counts_as_undecoded() {
     assert_eq!(undecoded((0..9).map(|it: i64| (1_800_000_000_000 + it).to_be_bytes().to_vec())), 0);
     assert_eq!(undecoded((0..1000).map(framed)), 0);
 }
+
+/// The reason for which a record is counted as not judged.
+fn doubt(filter: &str, fields: &Fields<'_>) -> Option<String> {
+    let mut census = Census::default();
+    census.count(&filter.parse::<FieldFilter>().unwrap().doubt(fields)?);
+    Some(census.undecoded()?.reason)
+}
+
+#[test]
+fn times_and_numbers_are_never_ordered_as_text() {
+    let schema = r#"{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"},
+        {"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}},
+        {"name": "total", "type": {"type": "bytes", "logicalType": "decimal", "precision": 5, "scale": 2}}]}"#;
+    let readings = decoded(Format::Avro, schema, r#"{"id": 7, "at": 1000000000000, "total": "99.00"}"#);
+    let fields = Fields::new(None, Some(b""), &[]).with_readings(&readings);
+    assert!(holds(r#"value.at < -1h and value.total < "100""#, &fields) && !holds("value.at > -1h", &fields));
+    for filter in ["value.at > yesterday", "value.total > 1,000", "value.id < 2027-01-02"] {
+        assert!(!holds(filter, &fields), "{filter}");
+        assert!(doubt(filter, &fields).unwrap().contains("cannot be compared with"), "{filter}");
+    }
+    assert_eq!(doubt("value.at > yesterday and value.id = 8", &fields), None);
+}
+
+#[test]
+fn malformed_json_is_counted_but_other_text_is_not() {
+    let of = |value: &'static [u8]| Fields::new(None, Some(value), &[]);
+    for value in [&br#"{"id":2,"total":NaN}"#[..], br#" { "id":2,"#, b"{\"id\":2,\"name\":\"\xe4\"}", b"[{'id': 2}]"] {
+        assert!(doubt("value.id = 2", &of(value)).unwrap().starts_with("its value is not valid JSON"));
+        assert_eq!(doubt("value contains 2", &of(value)), None);
+    }
+    assert_eq!(doubt("value.id = 2", &of(b"[INFO] id 2")), None);
+    assert!(holds("value.id = 2", &of(b"\xef\xbb\xbf{\"id\":2}")));
+}
+
+#[test]
+fn a_field_that_no_tested_record_has_is_named() {
+    let filter: FieldFilter = "value.paid = true and value.items.sku = tea and value.later = 1".parse().unwrap();
+    assert!(!filter.matches(&order()));
+    assert_eq!(filter.absent_field(), Some("value.items.sku"));
+    assert!(!filter.matches(&Fields::new(None, Some(br#"{"paid":true,"items":{"sku":"milk"}}"#), &[])));
+    assert_eq!(filter.absent_field(), None);
+}
+
+#[test]
+fn a_binary_column_is_an_integer_or_hex() {
+    let headers: &[(&[u8], Option<&[u8]>)] =
+        &[(b"offset", Some(&[0, 0, 0, 0, 0, 0, 0, 107])), (b"id", Some(&[0, 1, 255]))];
+    let columns = FieldPath::parse_list("headers.offset, headers.id").unwrap();
+    let texts = Vec::from_iter(columns.iter().filter_map(|it| Fields::new(None, None, headers).text(it, 100)));
+    assert_eq!(texts, ["107", "00 01 ff"]);
+}

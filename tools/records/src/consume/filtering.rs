@@ -49,7 +49,7 @@ impl Filtering {
         let fields = Fields::new(message.key, message.value, &message.headers).with_readings(&readings);
         let is_match = self.filter.matches(&fields);
         let Some(doubt) = self.filter.doubt(&fields) else { return Ok(is_match) };
-        self.census.count(doubt);
+        self.census.count(&doubt);
         // Any other failure is reported when the part is decoded for the output.
         if let (Some(reason), Some(decoding), false) = (value_failure, decoding, is_match) {
             decoding.report(message, Part::Value, &reason);
@@ -68,6 +68,10 @@ impl Filtering {
     pub(super) fn finish(self, failures: &mut Tally) {
         if let Some(undecoded) = self.census.undecoded() {
             failures.failed(&undecoded);
+        } else if let Some(field) = self.filter.absent_field() {
+            output::complain(&output::visible(&format!(
+                "--filter found the field {field} in no record that it tested"
+            )));
         }
     }
 }

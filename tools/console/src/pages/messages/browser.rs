@@ -43,6 +43,8 @@ struct List {
     notices: Vec<(&'static str, String)>,
     /// How many records the search could not decode so far, and a reason if some are of this step.
     undecoded: (u64, Option<String>),
+    /// A field of the filter that no tested record has.
+    absent_field: Option<String>,
     /// The one that hides the most offsets, and the number of the others.
     open_transaction: Option<(OpenTransaction, usize)>,
     links: Links,
@@ -178,6 +180,7 @@ async fn list(
     let contents = (is_search || !columns.is_empty()).then(|| Contents::new(wanted, decoding.take()));
     let filter = contents.as_ref().map(|it| it as &dyn Filter);
     let mut page = read(visit, topic, &Scan { filter, keeps_order: is_search, ..scan.clone() }).await?;
+    let absent_field = contents.as_ref().and_then(Contents::absent_field);
     let (mut decoding, undecoded) = contents.map_or((decoding, None), Contents::finish);
     if search.toward() != search.order() {
         page.records.reverse();
@@ -202,6 +205,7 @@ async fn list(
         columns,
         suggestions,
         undecoded: (undecoded_count, undecoded.map(|it| it.reason)),
+        absent_field,
         open_transaction: largest.map(|it| (*it, page.open_transactions.len() - 1)),
         links: Links::new(visit, search, &scan, &page, (scanned, undecoded_count), is_search),
         progress: is_search.then_some((scanned, scanned.saturating_add(page.offsets_left))),
