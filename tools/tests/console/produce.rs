@@ -252,6 +252,19 @@ fn an_edited_dead_letter_keeps_its_schema_version_unless_a_subject_is_entered() 
 }
 
 #[test]
+fn the_preview_warns_of_a_schema_that_the_destination_does_not_have() {
+    let (broker, console, _) = with_schemas(&[("orders-value", "avro", V1), ("payments-value", "avro", r#""long""#)]);
+    run(&broker, &["topic", "create", "payments"], "");
+    run(&broker, &["produce", "dlq"], "\0\0\0\0\x01\x02a\ntext\n");
+    for (source, topic, is_warned) in
+        [("0", "orders", false), ("0", "payments", true), ("1", "orders", true), ("1", "dlq", false)]
+    {
+        let page = Form::again(&console, &format!("dlq/0/{source}")).set("topic", topic).preview().page;
+        assert_eq!(page.contains("it has no schema of the subject"), is_warned, "{source} to {topic}");
+    }
+}
+
+#[test]
 fn decoded_defaults_and_logical_types_encode_to_the_same_bytes() {
     let avro = r#"{"type":"record","name":"R","fields":[
         {"name":"at","type":{"type":"long","logicalType":"timestamp-micros"}},

@@ -7,12 +7,13 @@ use jackdaw_admin::schemas::diff;
 use jackdaw_client::Topic;
 use jackdaw_client::human::indent_json;
 use jackdaw_client::partitioner::{librdkafka_partition_of_key, partition_of_key};
-use jackdaw_client::registry::Part;
+use jackdaw_client::registry::{Part, Registry, RegistryError, optional};
 use serde::de::IgnoredAny;
 
 use super::compose::label;
 use super::entry::{Entry, Format, looks_like_json};
 use super::original::{Opened, Original, data, header_row, id_header};
+use crate::decoding::OPTIONAL_TIMEOUT;
 use crate::pages::change::digest;
 use crate::pages::schemas::diff_lines;
 use crate::show::Number;
@@ -53,6 +54,17 @@ impl Preview {
             preview.add(label(part), before, (!is_same).then_some(after));
             if [old, new].iter().any(|it| it.schema.is_some() || it.lookup_failure.is_some()) {
                 preview.compare(&format!("{} schema", label(part)), schema_text(old), schema_text(new));
+            }
+            if let Some(registry) = visit.registry.as_ref().filter(|_| data(record, part).is_some()) {
+                let subject = format!("{}-{}", topic.name, part.name());
+                // A registry that fails is reported with the record's own schema.
+                let is_foreign = tokio::time::timeout(OPTIONAL_TIMEOUT, is_foreign_to(registry, &subject, new)).await;
+                if matches!(is_foreign, Ok(Ok(true))) {
+                    preview.warnings.push(format!(
+                        "{}: it has no schema of the subject {subject}, so the topic's consumers may fail to read it.",
+                        label(part)
+                    ));
+                }
             }
             if !is_same {
                 preview.compare_entries(label(part), &old.entry, &new.entry);
@@ -130,6 +142,15 @@ impl Preview {
         self.diffs.extend(differs.then_some((name, lines)));
         differs
     }
+}
+
+/// Whether the subject exists, and does not have the schema of this key or value.
+async fn is_foreign_to(registry: &Registry, subject: &str, opened: &Opened) -> Result<bool, RegistryError> {
+    if opened.lookup_failure.is_some() || optional(registry.versions(subject, false).await)?.is_none() {
+        return Ok(false);
+    }
+    let Some((id, _)) = &opened.schema else { return Ok(true) };
+    Ok(registry.lookup(subject, &registry.by_id(*id, "").await?, false).await?.is_none())
 }
 
 fn schema_text(opened: &Opened) -> String {
