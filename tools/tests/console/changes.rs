@@ -120,6 +120,18 @@ fn an_offset_reset_that_is_corrected_after_its_preview_gets_a_new_preview() {
 }
 
 #[test]
+fn an_offset_reset_is_not_applied_after_the_group_has_committed_again() {
+    let broker = Broker::start();
+    run(&broker, &["produce", "orders"], "a\nb\nc\n");
+    let commit = |offset| run(&broker, &["group", "reset", "billing", "orders", "--offset", offset, "--yes"], "");
+    commit("1");
+    let (console, path) = (Console::start(&broker, &[]), "/groups/reset?name=billing");
+    let preview = console.preview(path, &[("to", "beginning")]);
+    commit("3");
+    console.confirm(path, &preview, &[("to", "beginning"), ("plan", "orders:0:0")]).assert(400, "Nothing was changed");
+}
+
+#[test]
 fn deleting_a_topic_needs_a_post_with_its_name_and_the_previewed_id() {
     let broker = Broker::start();
     run(&broker, &["topic", "create", "orders"], "");

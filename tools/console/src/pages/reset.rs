@@ -24,13 +24,15 @@ pub(super) struct Fields {
     /// From the preview: `TOPIC:PARTITION:OFFSET` for each change, separated by spaces.
     plan: Option<String>,
     share: bool,
-    /// From the preview: the digest of the fields that it was created from.
+    /// From the preview: the digest of the fields and the committed offsets that it was created from.
     digest: Option<String>,
 }
 
 impl Fields {
-    fn current_digest(&self) -> String {
-        digest([&self.topic, &self.partition, &self.to, &self.offset, &self.time])
+    /// It omits the new offsets, which move with the end of a busy topic.
+    fn digest_with(&self, plan: &Plan) -> String {
+        let committed = Vec::from_iter(plan.changes.iter().map(|it| (&it.topic, it.partition, it.before)));
+        digest(([&self.topic, &self.partition, &self.to, &self.offset, &self.time], committed))
     }
 }
 
@@ -58,18 +60,19 @@ pub(super) async fn submit(
     Query(Named { name }): Query<Named>,
     Form(fields): Form<Fields>,
 ) -> Outcome {
-    let is_edited = fields.digest.as_ref().is_some_and(|previewed| *previewed != fields.current_digest());
+    let current = match (&fields.plan, &fields.digest) {
+        (Some(_), None) => Ok(None),
+        _ => preview(&visit, &name, &fields).await.map(Some),
+    };
     let mut new_plan = None;
-    let problem = match fields.plan.as_ref().filter(|_| !is_edited) {
-        None => match preview(&visit, &name, &fields).await {
-            Ok(plan) if fields.plan.is_some() => {
-                new_plan = Some(plan);
-                Problem::invalid(format!("Nothing was changed. {OUT_OF_DATE}"))
-            }
-            Ok(plan) => return render(&visit, &name, &fields, Some(plan), None).await,
-            Err(problem) => problem,
-        },
-        Some(plan) => match apply(&visit, &name, plan, fields.share).await {
+    let problem = match (current, &fields.plan) {
+        (Err(problem), _) => problem,
+        (Ok(current), None) => return render(&visit, &name, &fields, current, None).await,
+        (Ok(Some(current)), Some(_)) if fields.digest != Some(fields.digest_with(&current)) => {
+            new_plan = Some(current);
+            Problem::invalid(format!("Nothing was changed. {OUT_OF_DATE}"))
+        }
+        (Ok(_), Some(plan)) => match apply(&visit, &name, plan, fields.share).await {
             Ok(()) => return Ok(Redirect::to(&format!("{}&reset=true", groups::link(&name))).into_response()),
             Err(problem) => problem,
         },
