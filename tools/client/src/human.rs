@@ -58,11 +58,15 @@ fn duration_ms(text: &str) -> Option<i64> {
     i64::try_from(span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.as_millis()).ok()
 }
 
-/// `4096`, `64KiB`, `800KB`, `2GiB`; K, M, G and T alone are binary.
+/// `4096`, `64KiB`, `800KB`, `1.5GiB`; K, M, G and T alone are binary.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let digits = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| format!("'{text}' is not a size, e.g. 100, 16KiB, 800KB, 1GiB"))?;
+    // Three digits after a point may be a group of thousands.
+    let (whole, fraction) =
+        number.split_once('.').filter(|(_, it)| it.len() < 3 && unit.len() > 1).unwrap_or((number, ""));
+    let number = [whole, fraction].concat().parse::<u64>();
+    let number = number.map_err(|_| format!("'{text}' is not a size, e.g. 100, 16KiB, 800KB, 1.5GiB"))?;
     let factor: u64 = match unit.trim() {
         "" | "B" => 1,
         "KB" | "kB" => 1_000,
@@ -77,7 +81,8 @@ pub fn bytes(text: &str) -> Result<u64, String> {
             return Err(format!("unknown unit '{other}' in '{text}'; known: B, KB, MB, GB, TB, KiB, MiB, GiB, TiB"));
         }
     };
-    number.checked_mul(factor).ok_or_else(|| format!("'{text}' is too large"))
+    let bytes = u128::from(number) * u128::from(factor) / 10_u128.pow(fraction.len() as u32);
+    bytes.try_into().map_err(|_| format!("'{text}' is too large"))
 }
 
 /// Reads `KEY=VALUE`; a duration or size with a unit becomes the number that Kafka has there: `retention.ms=7d`.

@@ -24,7 +24,8 @@ fn sizes_are_read_with_decimal_and_binary_units() {
     assert_eq!((bytes("16KiB").unwrap(), bytes("16k").unwrap()), (16_384, 16_384));
     assert_eq!(bytes("800KB").unwrap(), 800_000);
     assert!(bytes("16Kib").unwrap_err().contains("unknown unit 'Kib'"));
-    assert!(bytes("GiB").is_err());
+    assert_eq!(bytes("1.5MiB").unwrap(), 1_572_864);
+    assert!(["GiB", "1.5", "1.000KB", "1.2.3MB"].iter().all(|text| bytes(text).is_err()));
     assert!(bytes("99999999999GiB").is_err());
 }
 
