@@ -66,7 +66,7 @@ module.exports = async (ui, cluster) => {
     const files = [];
     page.on("download", (file) => files.push(file));
     await page.goto("/topics/mixed/messages?filter=value.paid=true");
-    await see("1 record could not be decoded, so matches may be missing");
+    await see("1 record could not be decoded or compared, so matches may be missing");
     await click("button", "Download");
     await see("No file was saved. The download would be incomplete");
     assert.deepEqual(files, []);

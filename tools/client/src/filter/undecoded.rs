@@ -162,10 +162,10 @@ impl fmt::Display for Undecoded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Undecoded { count: 1, reason } => {
-                write!(f, "1 record could not be decoded, so a match may be missing: {reason}")
+                write!(f, "1 record could not be decoded or compared, so a match may be missing: {reason}")
             }
             Undecoded { count, reason } => {
-                write!(f, "{count} records could not be decoded, so matches may be missing. The first one: {reason}")
+                write!(f, "{count} records could not be decoded or compared, so matches may be missing. The first one: {reason}")
             }
         }
     }

@@ -119,7 +119,7 @@ async fn chunk(visit: &Visit, topic: &str, search: &Search, cursor: Cursor) -> R
     let undecoded = undecoded_in(&page, contents.finish().1);
     if let Some(undecoded) = undecoded.as_ref().filter(|_| !cursor.skip_undecoded) {
         let (records, reason) = (undecoded.count.counted("record"), &undecoded.reason);
-        let problem = incomplete(&format!("at least {records} could not be decoded: {reason}"));
+        let problem = incomplete(&format!("at least {records} could not be decoded or compared: {reason}"));
         return Err(Failure { problem, is_undecoded: true });
     }
     let (mut lines, records) = (Vec::new(), page.records.len());
