@@ -2,6 +2,7 @@
 
 mod comparison;
 mod directory;
+mod epochs;
 mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,8 +41,8 @@ pub type ReadMetadata = fn(&Path) -> Result<Metadata, String>;
 /// 5. If you need more replicas, add them with kafka-reassign-partitions.sh. They replicate from this
 ///    broker.
 ///
-/// The exported directories get Kafka's topic id, and the entries for these partitions in Kafka's
-/// checkpoint files are rewritten. If the ISR already includes other brokers, one with an empty log
+/// Of several replicas, the one with the latest records is exported. Its batches get leader epoch 0,
+/// and its directory Kafka's topic id. Their entries in Kafka's checkpoint files are rewritten. If the ISR already includes other brokers, one with an empty log
 /// may become leader, which deletes the exported records. The command warns about this and asks for
 /// confirmation. In that case, export into the log directories of all those brokers before you start
 /// any of them.
@@ -115,8 +116,8 @@ enum ExportError {
     BadTopicId(String),
     #[error("{} is neither empty nor a Kafka log directory", .0.display())]
     BadTarget(PathBuf),
-    #[error("{topic}-{partition} exists in two of the data directories")]
-    Twice { topic: String, partition: i32 },
+    #[error("the data directories have two topics named {0}, with different ids: leave out the outdated directory")]
+    TwoTopics(String),
     #[error(
         "topic {0} does not exist in Kafka: create it there with the same number of partitions, then stop \
          Kafka again"
@@ -185,7 +186,8 @@ fn export(args: &ExportArgs, read_metadata: ReadMetadata) -> Result<(), ExportEr
     }
     let topics = chosen(&partitions, &args.topic)?;
     let destination = destination(&args.to)?;
-    let ids = topic_ids(&topics, &destination, &args.topic_id)?;
+    let metadata = metadata(&args.data_dir, read_metadata)?;
+    let ids = topic_ids(&topics, metadata.as_ref().ok(), &destination, &args.topic_id)?;
     let outgoing: Vec<Outgoing<'_>> = topics
         .iter()
         .flat_map(|(topic, found)| found.iter().map(|&found| Outgoing { found, topic_id: ids[topic] }))
@@ -200,7 +202,6 @@ fn export(args: &ExportArgs, read_metadata: ReadMetadata) -> Result<(), ExportEr
         return Err(ExportError::InTheWay(there.join(", ")));
     }
     directory::check(&destination, &outgoing)?;
-    let metadata = metadata(&args.data_dir, read_metadata)?;
     let file = args.source_config.as_deref().map(retention::read_properties).transpose()?;
     let retention_of = |topic| Some((topic, comparison::retention_of(topic, metadata.as_ref().ok(), file.as_ref())?));
     let settings: BTreeMap<&str, Settings> = topics.keys().copied().filter_map(retention_of).collect();
@@ -230,7 +231,6 @@ fn export(args: &ExportArgs, read_metadata: ReadMetadata) -> Result<(), ExportEr
         warnings::underscored_topics(&partitions, &args.topic),
         warnings::open_transactions(&topics)?,
         warnings::other_directories(&topics, &destination)?,
-        epoch_notes(&topics, &destination),
     ]
     .concat();
     tell(&topics, &ids, &settings, &notes, args)?;
@@ -299,10 +299,14 @@ fn chosen<'a>(partitions: &'a [FoundPartition], patterns: &[String]) -> Result<T
     let mut topics = Topics::new();
     for found in partitions.iter().filter(|found| is_selected(patterns, &found.topic)) {
         let known = topics.entry(found.topic.as_str()).or_default();
-        if known.iter().any(|one: &&FoundPartition| one.partition == found.partition) {
-            return Err(ExportError::Twice { topic: found.topic.clone(), partition: found.partition });
+        // The last leader has the highest leader epoch, and the longest log in it. All logs are synced to their ends.
+        let rank = |it: &FoundPartition| (it.latest_epoch, it.recovery_point, it.high_watermark);
+        match known.iter_mut().find(|one: &&mut &FoundPartition| one.partition == found.partition) {
+            Some(other) if other.id != found.id => return Err(ExportError::TwoTopics(found.topic.clone())),
+            Some(other) if rank(other) < rank(found) => *other = found,
+            Some(_) => {}
+            None => known.push(found),
         }
-        known.push(found);
     }
     if topics.is_empty() {
         let mut there: Vec<&str> = partitions.iter().map(|found| found.topic.as_str()).collect();
@@ -347,6 +351,7 @@ fn destination(path: &Path) -> Result<Destination, ExportError> {
 /// The id of each topic: as asked, else as Kafka has it, else ours.
 fn topic_ids<'a>(
     topics: &Topics<'a>,
+    metadata: Option<&Metadata>,
     destination: &Destination,
     asked: &[String],
 ) -> Result<BTreeMap<&'a str, Uuid>, ExportError> {
@@ -355,7 +360,8 @@ fn topic_ids<'a>(
         let kafkas = destination.image.as_ref().map(|image| image.topics.get(*topic));
         if let Some(known) = kafkas {
             let known = known.ok_or_else(|| ExportError::UnknownTopic((*topic).to_owned()))?;
-            let (kafkas, ours) = (known.partitions.len(), found.len());
+            let ours = metadata.and_then(|it| it.topics.get(*topic)).map_or(found.len(), |it| it.replicas.len());
+            let kafkas = known.partitions.len();
             if kafkas != ours {
                 return Err(ExportError::PartitionCount { topic: (*topic).to_owned(), kafkas, ours });
             }
@@ -375,27 +381,6 @@ fn topic_ids<'a>(
         ids.insert(topic.ok_or_else(bad)?, id_from_text(id).ok_or_else(bad)?);
     }
     Ok(ids)
-}
-
-/// Kafka's controller counts the epochs of a partition on from where it was; each start of a broker is one.
-fn epoch_notes(topics: &Topics<'_>, destination: &Destination) -> Vec<String> {
-    let Some(image) = &destination.image else { return Vec::new() };
-    let mut notes = Vec::new();
-    for (topic, found) in topics {
-        let kafkas =
-            |partition: i32| image.topics.get(*topic)?.partitions.get(&partition).map(|known| known.leader_epoch);
-        let ahead = |one: &&&FoundPartition| kafkas(one.partition).is_some_and(|epoch| epoch + 1 < one.latest_epoch);
-        if let Some(one) = found.iter().find(ahead) {
-            notes.push(format!(
-                "leader epochs in {topic}-{} go up to {}, but Kafka's are at {}: Kafka continues from its own \
-                 epoch and discards the exported epoch history; records, offsets and clients are not affected",
-                one.partition,
-                one.latest_epoch,
-                kafkas(one.partition).unwrap_or_default(),
-            ));
-        }
-    }
-    notes
 }
 
 /// A replica that is in sync may lead: if it is empty, the others cut what was exported to match it.

@@ -8,7 +8,7 @@ use jackdaw_storage::inspect::{FileKind, encode_checkpoint, encode_topic_id_file
 use rustix::fs::Access;
 use uuid::Uuid;
 
-use super::{Destination, ExportError, Outgoing};
+use super::{Destination, ExportError, Outgoing, epochs};
 use crate::copy;
 use crate::files::{self, FileError};
 use crate::source::{self, FoundPartition};
@@ -87,6 +87,7 @@ fn stage(staged: &[PathBuf], outgoing: &[Outgoing<'_>]) -> Result<(), ExportErro
             if copied != file.len {
                 return Err(ExportError::Changed(file.path.clone()));
             }
+            epochs::reset(one.found, &file.name, &to)?;
         }
         let to = folder.join("partition.metadata");
         std::fs::write(&to, encode_topic_id_file(one.topic_id)).map_err(FileError::new("write", &to))?;

@@ -63,8 +63,8 @@ pub(super) fn committed_offsets(all: &[FoundPartition], topics: &Topics<'_>) -> 
     if topics.contains_key(CONSUMER_OFFSETS) || !all.iter().any(has_any) {
         return Vec::new();
     }
-    let note = "committed offsets are not exported: read them with `jackdaw group describe`, and set them in Kafka \
-         with kafka-consumer-groups.sh --reset-offsets";
+    let note = "committed offsets are not exported: save them with `jackdaw group export`, and set them in Kafka \
+         with `jackdaw group import`";
     vec![note.to_owned()]
 }
 
