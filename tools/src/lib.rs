@@ -146,7 +146,7 @@ pub fn run() -> ExitCode {
         Command::Config(args) => config::run(args),
         Command::Acl(args) => acl::run(args),
         Command::Quota(args) => quota::run(args),
-        Command::User(args) => user::run(args),
+        Command::User(args) => user::run(args, jackdaw_log_tools::credentials::read),
         Command::Token(args) => token::run(args),
         Command::Txn(args) => txn::run(args),
         Command::Broker(args) => broker::run(args),

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use jackdaw_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, ResponseError, StrBytes,
@@ -32,7 +33,10 @@ impl Handler for AlterUserScramCredentialsRequest {
         let deletions = self.deletions.iter().map(|one| (one.name.to_string(), one.mechanism, ScramChange::Delete));
         let upsertions = self.upsertions.iter().map(|one| {
             let (salt, salted_password) = (one.salt.to_vec(), one.salted_password.to_vec());
-            let change = ScramChange::Upsert { iterations: one.iterations, salt, salted_password };
+            let change = match one.field(fields::IMPORTED_ITERATIONS) {
+                Some(iterations) => ScramChange::Import { iterations, salt, keys: salted_password },
+                None => ScramChange::Upsert { iterations: one.iterations, salt, salted_password },
+            };
             (one.name.to_string(), one.mechanism, change)
         });
         let changes: Vec<_> = deletions.chain(upsertions).collect();
@@ -103,10 +107,12 @@ impl Forwarded for AlterUserScramCredentialsRequest {
 
 fn failure(why: NotAltered) -> Failure {
     let error = match why {
-        NotAltered::Twice => ResponseError::DuplicateResource,
-        NotAltered::NoName | NotAltered::NameTooLong | NotAltered::TooFew | NotAltered::TooMany => {
-            ResponseError::UnacceptableCredential
-        }
+        NotAltered::Twice | NotAltered::Exists => ResponseError::DuplicateResource,
+        NotAltered::NoName
+        | NotAltered::NameTooLong
+        | NotAltered::TooFew
+        | NotAltered::TooMany
+        | NotAltered::WrongKeySize => ResponseError::UnacceptableCredential,
         NotAltered::UnknownMechanism => ResponseError::UnsupportedSaslMechanism,
         NotAltered::NotThere => ResponseError::ResourceNotFound,
         NotAltered::UsedByNode => ResponseError::PolicyViolation,

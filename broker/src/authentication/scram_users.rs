@@ -21,6 +21,8 @@ pub(crate) enum ScramChange {
     Delete,
     /// The user is to have this one.
     Upsert { iterations: i32, salt: Vec<u8>, salted_password: Vec<u8> },
+    /// The user is to have that of another cluster, unless it has one. `keys` are the stored key and the server key.
+    Import { iterations: i32, salt: Vec<u8>, keys: Vec<u8> },
 }
 
 /// Why a change is not made.
@@ -38,6 +40,10 @@ pub(crate) enum NotAltered {
     TooFew,
     #[error("Too many iterations")]
     TooMany,
+    #[error("The imported keys do not have the size of the mechanism's hash")]
+    WrongKeySize,
+    #[error("An import does not replace a credential")]
+    Exists,
     #[error("Attempt to delete a user credential that does not exist")]
     NotThere,
     #[error(
@@ -119,18 +125,24 @@ fn grant(
     }
     let known = mechanism(code).and_then(|mechanism| Some((mechanism, mechanism.hash()?)));
     let (mechanism, hash) = known.ok_or(NotAltered::UnknownMechanism)?;
-    match change {
-        ScramChange::Delete => {
-            let is_there = access.scram.get(user).is_some_and(|of_user| of_user.contains_key(mechanism.name()));
-            if is_there { Ok((mechanism, None)) } else { Err(NotAltered::NotThere) }
-        }
-        ScramChange::Upsert { .. } if is_name_too_long(user) => Err(NotAltered::NameTooLong),
-        ScramChange::Upsert { iterations, .. } if iterations < MIN_ITERATIONS => Err(NotAltered::TooFew),
-        ScramChange::Upsert { iterations, .. } if iterations > MAX_ITERATIONS => Err(NotAltered::TooMany),
+    let exists = access.scram.get(user).is_some_and(|of_user| of_user.contains_key(mechanism.name()));
+    let credential = match change {
+        ScramChange::Delete => return if exists { Ok((mechanism, None)) } else { Err(NotAltered::NotThere) },
         ScramChange::Upsert { iterations, salt, salted_password } => {
-            let credential = Credential::of_salted(hash, &salted_password, salt, iterations);
-            Ok((mechanism, Some(stored(credential))))
+            Credential::of_salted(hash, &salted_password, salt, iterations)
         }
+        ScramChange::Import { .. } if exists => return Err(NotAltered::Exists),
+        ScramChange::Import { keys, .. } if keys.len() != 2 * hash.size() => return Err(NotAltered::WrongKeySize),
+        ScramChange::Import { iterations, salt, keys } => {
+            let (stored_key, server_key) = keys.split_at(hash.size());
+            Credential { salt, stored_key: stored_key.to_vec(), server_key: server_key.to_vec(), iterations }
+        }
+    };
+    match credential.iterations {
+        _ if is_name_too_long(user) => Err(NotAltered::NameTooLong),
+        iterations if iterations < MIN_ITERATIONS => Err(NotAltered::TooFew),
+        iterations if iterations > MAX_ITERATIONS => Err(NotAltered::TooMany),
+        _ => Ok((mechanism, Some(stored(credential)))),
     }
 }
 

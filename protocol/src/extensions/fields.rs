@@ -7,6 +7,7 @@ use crate::PartitionId;
 pub use crate::codec::packed::{Json, Packed};
 use crate::log_facts::LogFacts;
 use crate::messages::alter_partition_request::PartitionData as AlteredPartition;
+use crate::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use crate::messages::describe_clients_response::ClientConnection;
 use crate::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult};
 use crate::messages::fetch_response::PartitionData as FetchedPartition;
@@ -131,6 +132,9 @@ tagged_fields! {
     }
     DescribeLogDirsPartition in DescribeLogDirs Response.results.topics.partitions {
         LOG_FACTS: LogFacts = 10_000, "The offsets, segments and compaction statistics of the log.";
+    }
+    ScramCredentialUpsertion in AlterUserScramCredentials Request.upsertions {
+        IMPORTED_ITERATIONS: i32 = FIRST, "Replaces `iterations`, which is 0. The salted password is then the stored key and the server key.";
     }
     DescribeClientsResponse in DescribeClients Response {
         DISK_WAITS: Json = FIRST, "The clients that have recently waited for a disk (`DiskWaitReport`).";

@@ -112,6 +112,7 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         LOG_FACTS => LogFacts { log_end_offset: Some(90), segments: Some(2), ..Default::default() };
         EPOCH_HISTORY => LeaderEpochs { leader_epoch: 5, earlier: vec![(4, 90), (3, 80)] };
         REWIND => Rewind { epoch: 4, expire_timestamp_ms: None };
+        IMPORTED_ITERATIONS => 4096;
         EXTRAS => reencoded::<Extras, _>("EXTRAS");
         WRITE_TIMES => reencoded::<DirTimes, _>("WRITE_TIMES");
         RECORDED_WRITE_TIMES => reencoded::<DirTimes, _>("RECORDED_WRITE_TIMES");

@@ -1,5 +1,7 @@
 //! `jackdaw user`: who may log in with a password (SCRAM). The cluster keeps no password, and is told none.
 
+mod import;
+
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -24,9 +26,11 @@ use serde::Serialize;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
+pub use import::ReadCredentials;
+
 const SALT_BYTES: usize = 32;
 
-/// List, add and remove users for SASL/SCRAM authentication
+/// List, add, import and remove users for SASL/SCRAM authentication
 #[derive(Debug, Args)]
 pub struct UserArgs {
     #[command(flatten)]
@@ -55,6 +59,20 @@ enum UserCommand {
         /// Read the password from the first line of this file
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
+    },
+    /// Import the SCRAM users of Apache Kafka, without their passwords
+    ///
+    /// Reads the metadata log of a node in KRaft mode, which may be running. A user that exists here is never changed; the
+    /// command lists those, and then exits with 3.
+    Import {
+        /// The node's metadata.log.dir, which is by default the first of its log.dirs
+        #[arg(long, value_name = "DIR")]
+        from: PathBuf,
+        /// Only these users; names may be patterns
+        #[arg(value_name = "USER")]
+        users: Vec<String>,
+        #[command(flatten)]
+        confirmation: output::Confirmation,
     },
     /// Remove a user
     ///
@@ -120,11 +138,11 @@ pub struct Listed {
 }
 
 /// Runs a `user` command.
-pub fn run(args: UserArgs) -> ExitCode {
-    runtime::run(execute(args))
+pub fn run(args: UserArgs, read_credentials: ReadCredentials) -> ExitCode {
+    runtime::run(execute(args, read_credentials))
 }
 
-async fn execute(args: UserArgs) -> Result<(), CliError> {
+async fn execute(args: UserArgs, read_credentials: ReadCredentials) -> Result<(), CliError> {
     match args.command {
         UserCommand::List => {
             let listed = credentials(&args.connect.client().await?, None).await?;
@@ -143,7 +161,18 @@ async fn execute(args: UserArgs) -> Result<(), CliError> {
                 let credential = credential(&name, mechanism, &password, iterations);
                 AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential])
             };
-            alter(&client, &name, &mechanisms, request, "added", args.output).await
+            // The principal needs no permission to describe users, and a new user is an error there.
+            let known = credentials(&client, Some(&name)).await.unwrap_or_default();
+            let done = |it: Mechanism| {
+                if known.iter().any(|known| known.mechanism == it.name()) { "updated" } else { "added" }
+            };
+            alter(&client, &name, &mechanisms, request, done, args.output).await
+        }
+        UserCommand::Import { from, users, confirmation } => {
+            let found = read_credentials(&from).map_err(CliError::Failed)?;
+            let (client, mut report) = (args.connect.client().await?, Report::new(args.output));
+            let result = import::run(&client, found, &users, confirmation, &mut report).await;
+            report.end(result)
         }
         UserCommand::Remove { name, mechanism, yes, dry_run } => {
             let client = args.connect.client().await?;
@@ -164,7 +193,7 @@ async fn execute(args: UserArgs) -> Result<(), CliError> {
             }
             let request = |mechanism| deletion_request(&name, mechanism);
             let mechanisms = removal_order(&client, &name, mechanisms);
-            alter(&client, &name, &mechanisms, request, "removed", args.output).await
+            alter(&client, &name, &mechanisms, request, |_| "removed", args.output).await
         }
     }
 }
@@ -258,12 +287,12 @@ async fn alter(
     name: &str,
     mechanisms: &[Mechanism],
     request: impl Fn(Mechanism) -> AlterUserScramCredentialsRequest,
-    done: &str,
+    done: impl Fn(Mechanism) -> &'static str,
     output: OutputArgs,
 ) -> Result<(), CliError> {
     let (controller, mut report) = (client.controller().await?, Report::new(output));
     for mechanism in mechanisms {
-        let (shown, way) = (output::visible(name), mechanism.name());
+        let (shown, way, done) = (output::visible(name), mechanism.name(), done(*mechanism));
         let sent = send(&controller, name, &request(*mechanism)).await;
         let sent = sent.map(|warning| warning.iter().for_each(|it| output::complain(it)));
         let entry = json!({"user": name, "mechanism": way, "result": done});

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use jackdaw_protocol::records::{Batch, records};
+use jackdaw_security::sasl::scram::Credential;
 use jackdaw_storage::inspect::{Check, FileKind, Item, id_from_text};
 use serde_json::{Map, Value};
 use thiserror::Error;
@@ -87,6 +89,8 @@ pub(crate) struct Image {
     pub(crate) broker_configs: BTreeMap<String, Settings>,
     pub(crate) features: BTreeMap<String, KafkaLevel>,
     pub(crate) next_producer_id: i64,
+    /// By user and the number of the mechanism.
+    pub(crate) credentials: BTreeMap<(String, i8), Credential>,
     /// The offset after the last record.
     pub(crate) end_offset: i64,
     /// What there is besides topics, by kind: names.
@@ -196,6 +200,7 @@ impl Image {
 
     fn apply(&mut self, change: &Decoded) -> Result<(), String> {
         let fields = &change.fields;
+        self.change_credential(&change.name, fields)?;
         match change.name.as_str() {
             "TopicRecord" => {
                 let topic = KafkaTopic { id: id(fields)?, partitions: BTreeMap::new() };
@@ -226,6 +231,19 @@ impl Image {
             "FeatureLevelRecord" => self.set_feature(fields)?,
             "ProducerIdsRecord" => self.next_producer_id = number(fields, "nextProducerId")?,
             other => self.note_besides(other, fields),
+        }
+        Ok(())
+    }
+
+    fn change_credential(&mut self, kind: &str, fields: &Map<String, Value>) -> Result<(), String> {
+        let key = || Ok::<_, String>((text(fields, "name")?, number(fields, "mechanism")? as i8));
+        let bytes = |name| BASE64_STANDARD.decode(text(fields, name)?).map_err(|error| error.to_string());
+        if kind == "UserScramCredentialRecord" {
+            let (salt, stored_key, server_key) = (bytes("salt")?, bytes("storedKey")?, bytes("serverKey")?);
+            let iterations = number(fields, "iterations")? as i32;
+            self.credentials.insert(key()?, Credential { salt, stored_key, server_key, iterations });
+        } else if kind == "RemoveUserScramCredentialRecord" {
+            self.credentials.remove(&key()?);
         }
         Ok(())
     }

@@ -14,6 +14,7 @@
 
 pub mod bucket;
 pub mod copy;
+pub mod credentials;
 pub mod discarded;
 pub mod dump;
 pub mod export;

@@ -8,7 +8,6 @@ mod tables;
 
 use base64::Engine;
 use jackdaw_protocol::wire::{Reader, WireError};
-use jackdaw_terminal::secrets;
 use serde_json::{Map, Value};
 use thiserror::Error;
 use uuid::Uuid;
@@ -187,18 +186,18 @@ fn object(input: &mut Reader<'_>, fields: &[Field], version: i16) -> Result<Map<
     let mut map = Map::new();
     let present = |field: &&Field| field.versions.contains(&version);
     for field in fields.iter().filter(present).filter(|field| field.tag.is_none()) {
-        put(&mut map, field.name, value(input, &field.kind, version, field.name)?);
+        map.insert(field.name.to_owned(), value(input, &field.kind, version, field.name)?);
     }
     let mut tagged = Vec::new();
     input.tags(|tag, bytes| tagged.push((tag, bytes)))?;
     for (tag, bytes) in tagged {
         let Some(field) = fields.iter().filter(present).find(|field| field.tag == Some(tag)) else {
-            put(&mut map, &format!("tag{tag}"), Value::from(base64(bytes)));
+            map.insert(format!("tag{tag}"), Value::from(base64(bytes)));
             continue;
         };
         let mut input = Reader::new(bytes);
         input.set_flexible(true);
-        put(&mut map, field.name, value(&mut input, &field.kind, version, field.name)?);
+        map.insert(field.name.to_owned(), value(&mut input, &field.kind, version, field.name)?);
     }
     Ok(map)
 }
@@ -231,11 +230,6 @@ fn plain(input: &mut Reader<'_>, name: &str, field: &'static str) -> Result<Valu
             Some(len) => Value::from(base64(input.take(len, field)?)),
         },
     })
-}
-
-fn put(map: &mut Map<String, Value>, name: &str, value: Value) {
-    let value = if secrets::is_secret(name) { Value::from(secrets::NOT_SHOWN) } else { value };
-    map.insert(name.to_owned(), value);
 }
 
 fn base64(bytes: &[u8]) -> String {
