@@ -8,7 +8,7 @@
 //! - `leaders`: gives each partition that this broker leads (`led`) to a `copier`, which fetches and appends, or to `stop`.
 //!   Both send `reports` to the controller (`report_request`).
 //! - `tasks`: runs each mirror's `poller`, for the topics that `discovery` finds, and its copier of group `offsets`.
-//! - `promotion`: checks that nothing is left to copy.
+//! - `promotion`: checks that nothing is left to copy, and that no client uses the source. `late_writes` watches it afterwards.
 //! - `state`, `replica` (layer 1): the mode of each partition, and its leader's operations on the log.
 //! - `status` (layer 2): what this node reports for each mirror.
 //!
@@ -59,6 +59,7 @@
 
 mod copier;
 pub(crate) mod discovery;
+mod late_writes;
 pub(crate) mod leaders;
 mod led;
 mod offsets;

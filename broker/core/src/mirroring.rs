@@ -13,3 +13,4 @@ pub mod gaps;
 pub mod markers;
 pub mod probes;
 pub mod progress;
+pub mod writes;

@@ -12,7 +12,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous};
+use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous, min_isr_warning};
+use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_protocol::messages::alter_mirror_response::AlteredMirrorTopic;
 use jackdaw_protocol::messages::{AlterMirrorRequest, AlterMirrorResponse, ResponseError, StrBytes, TopicName};
@@ -23,7 +24,7 @@ use super::shared::group::wire;
 use super::shared::response_budget::Room;
 use super::{ConnectionInfo, Context, Forwarded, Handler, Reply};
 use crate::broker::Broker;
-use crate::mirror::discovery::{Found, NO_SETTINGS, inspect, min_isr_warning};
+use crate::mirror::discovery::{Found, NO_SETTINGS, inspect};
 use crate::mirror::source::SourceError;
 use crate::peer::PeerError;
 use crate::topics::Caller;
@@ -96,9 +97,12 @@ async fn apply(
         None => (image.mirrors.get(&change.name).map_or("", |mirror| mirror.source_cluster_id.as_str()), &[][..]),
     };
     let permit = broker.topics.store().permits(Caller::Admin).acquire().await;
+    let mut changed = None;
     let decided = broker.blocking(|| {
         broker.topics.change_mirror(change.validate_only, |catalog, surroundings| {
-            change.decide(catalog, surroundings, cluster_id, source)
+            let plan = change.decide(catalog, surroundings, cluster_id, source)?;
+            changed = found.as_ref().map(|_| plan.applied_to(catalog));
+            Ok(plan)
         })
     });
     drop(permit);
@@ -109,15 +113,15 @@ async fn apply(
         ctx.tell_set(change.verb, &topics, &format!("mirror {}", change.name));
     }
     let mut response = response(&change, &plan).with_source_cluster_id(wire(cluster_id));
-    if let Some(found) = found.as_ref().filter(|_| change.skips_topics()) {
-        add_findings(broker, &mut response, found);
+    if let Some((found, changed)) = found.as_ref().zip(changed).filter(|_| change.skips_topics()) {
+        add_findings(changed.image(), &mut response, found);
     }
     Ok(response)
 }
 
-/// Adds the topics that the source does not let the mirror read, and the warnings about settings.
-fn add_findings(broker: &Broker, response: &mut AlterMirrorResponse, found: &Found) {
-    let image = broker.topics.image();
+/// Adds the topics that the source does not let the mirror read, and the warnings. `image` has the change.
+fn add_findings(image: &Image, response: &mut AlterMirrorResponse, found: &Found) {
+    response.error_message = found.warning.as_deref().map(wire);
     let at_source: HashMap<_, _> =
         found.topics.iter().filter_map(|it| Some((it.name.as_str(), it.configs.as_ref()?))).collect();
     for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
@@ -125,7 +129,7 @@ fn add_findings(broker: &Broker, response: &mut AlterMirrorResponse, found: &Fou
             topic.error_message = Some(StrBytes::from_static_str(NO_SETTINGS));
         } else if let Some(source) = at_source.get(topic.name.as_str()) {
             let overrides = image.topic(&topic.name).map(|local| local.configs.clone()).unwrap_or_default();
-            topic.error_message = min_isr_warning(&image, &overrides, source).as_deref().map(wire);
+            topic.error_message = min_isr_warning(image, &overrides, source).as_deref().map(wire);
         }
     }
     for (name, reason) in &found.skipped {

@@ -123,6 +123,8 @@ fn partition(partition: &Partition, state: &MirrorTopic, now_ms: i64) -> Describ
         .with_error(progress.error.as_deref().map(wire))
         .with_diverged_at(stored.diverged_at.unwrap_or(-1))
         .with_lost_offsets(stored.lost_offsets.unwrap_or(0))
+        .with_quiet_ms(progress.quiet.map_or(-1, |quiet| quiet.for_ms))
+        .with_has_direct_write(progress.quiet.is_some_and(|quiet| quiet.has_direct_write))
 }
 
 fn rejected(failure: Failure) -> DescribeMirrorsResponse {

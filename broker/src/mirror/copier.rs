@@ -64,6 +64,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(25);
 const BACKOFF: Backoff = Backoff::new(FIRST_PAUSE, Duration::from_secs(1));
 /// A batch that is corrupt this many times in a row fails its topic.
 const CORRUPT_ATTEMPTS: u32 = 3;
+/// A fetcher reconnects each time that a partition has failed this often in a row, and its broker is not the leader.
+const RECONNECT_AFTER_FAILURES: u32 = 6;
 /// An error is logged once a partition has failed this often in a row, and at most once in this time for the whole mirror.
 const LOG_AFTER_FAILURES: u32 = 4;
 const LOG_EVERY: Duration = Duration::from_secs(60);
@@ -481,6 +483,12 @@ impl Copier {
         let (bytes, failed) = fetcher.receive(result, &self.budget, &mut self.deletions, now);
         if self.rate > 0 {
             self.throttle.spend(bytes);
+        }
+        let is_due = |entry: &Entry| (entry.failures + 1).is_multiple_of(RECONNECT_AFTER_FAILURES);
+        if let Ok(source) = &self.source
+            && failed.iter().any(|(key, error)| error.is_wrong_broker() && self.entries.get(key).is_some_and(is_due))
+        {
+            fetcher.reconnect(|| source.connect(&place.0, place.1));
         }
         for (key, error) in failed {
             self.back_off(key, Resume::Route, &error.to_string());

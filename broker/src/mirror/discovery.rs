@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use jackdaw_broker_core::config::describe;
-use jackdaw_broker_core::controller::mirrors::SourceTopic;
+use jackdaw_broker_core::controller::mirrors::{MIN_ISR, SourceTopic};
 use jackdaw_broker_core::metadata::image::{Configs, Image};
 use jackdaw_broker_core::metadata::mirrors::Mirror;
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
@@ -37,8 +37,6 @@ pub(super) const DELETION_SETTINGS: [&str; 6] = [
     "retention.bytes",
     "retention.ms",
 ];
-/// A local setting, which is read only for a warning.
-const MIN_ISR: &str = "min.insync.replicas";
 const NO_READ: &str = "the principal lacks the Read permission on this topic at the source";
 /// The warning for a topic of [`Found::without_settings`].
 pub(crate) const NO_SETTINGS: &str = "its settings are not copied, and it is created with unlimited retention: the \
@@ -54,6 +52,8 @@ pub(crate) struct Found {
     pub(crate) skipped: BTreeMap<String, String>,
     /// Those of `topics` whose settings the principal may not read.
     pub(crate) without_settings: BTreeSet<String>,
+    /// A problem of the whole mirror, which only [`inspect`] finds.
+    pub(crate) warning: Option<String>,
 }
 
 /// What a source has reported for one topic.
@@ -89,7 +89,8 @@ pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Res
     let turn = DECRYPTING.acquire().await;
     let source = Source::of(name, mirror)?;
     drop(turn);
-    Discovery::default().read(broker, &source, name, mirror).await
+    let found = Discovery::default().read(broker, &source, name, mirror).await?;
+    Ok(Found { warning: source.hidden_groups(mirror).await?, ..found })
 }
 
 /// Checks the cost of keys, the keytab and the token URL. Only requests are checked, so a stored mirror continues on every node.
@@ -130,19 +131,6 @@ pub(super) async fn read_settings(
 pub(super) fn effective_settings(broker: &Broker, overrides: &Configs) -> Configs {
     let entries = describe::topic(overrides, &broker.config());
     entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect()
-}
-
-/// The warning for a topic with these `overrides` whose writes need fewer replicas here than at the source.
-pub(crate) fn min_isr_warning(image: &Image, overrides: &Configs, source: &Configs) -> Option<String> {
-    let value = |configs: &Configs| configs.get(MIN_ISR)?.parse::<i32>().ok();
-    let of_brokers = image.brokers.iter().filter_map(|(id, broker)| {
-        let dynamic = image.broker_configs.get(id).and_then(value).or_else(|| value(&image.cluster_configs));
-        dynamic.or(broker.registration.min_insync_replicas)
-    });
-    let (local, source) = (value(overrides).or_else(|| of_brokers.min())?, value(source)?);
-    (local < source).then(|| {
-        format!("{MIN_ISR} is {source} at the source and {local} here, and is not copied: raise it with `jackdaw config set`")
-    })
 }
 
 impl Discovery {
@@ -207,7 +195,7 @@ impl Discovery {
                 configs,
             });
         }
-        Ok(Found { metadata, topics, skipped, without_settings })
+        Ok(Found { metadata, topics, skipped, without_settings, warning: None })
     }
 
     /// All topics that were never described, and one batch of the stale ones, the oldest first.

@@ -1,10 +1,11 @@
 //! Copies the offsets of a mirror's groups, once a second. Each broker copies those of the groups that it coordinates.
 //!
 //! `Shard::copy_offsets` decides which offsets replace local ones. The copies of one mirror run one at a time, so an
-//! older reading never overwrites a newer one. `share_groups` copies the start offsets of share groups.
+//! older reading never overwrites a newer one. `share_groups` copies the start offsets of share groups, and `presence` finds their members.
 
 mod deleted;
 mod holdback;
+mod presence;
 mod share_groups;
 
 use std::collections::{BTreeMap, HashMap};
@@ -20,6 +21,7 @@ use jackdaw_broker_core::metadata::mirrors::{Mirror, MirrorState};
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::rewinds;
 use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::pattern;
 use jackdaw_protocol::placement::partition_for;
 use tokio::sync::mpsc;
 use tokio::time::MissedTickBehavior;
@@ -29,7 +31,7 @@ use super::source::{Isolation, Source, SourceError, SourceGroup, SourceMetadata,
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::control_plane::auto_create;
-use crate::mirror::status::{CopyRequest, MAX_SKIPPED};
+use crate::mirror::status::{ActiveGroup, CopyRequest, MAX_SKIPPED};
 use crate::replication::leader_offsets::{ByPartition, Leaders};
 use crate::spawn;
 use holdback::Holdback;
@@ -41,6 +43,8 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
 const DENIED_INTERVAL: Duration = Duration::from_secs(30);
 /// The time between two searches for offsets that the source has deleted, which visit all local groups.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(5);
+/// Most transactions end within this many pauses, which spares a promotion the naming of all partitions.
+const TRANSACTION_PAUSES: [Duration; 4] = [Duration::from_millis(150); 4];
 const DENIED: &str = "the principal lacks the Describe permission on this group at the source";
 
 /// A mirror topic whose offsets are copied.
@@ -62,6 +66,14 @@ impl Target {
 
 type Targets = HashMap<Arc<str>, Target>;
 
+/// What the source's groups are read for.
+#[derive(Clone, Copy)]
+enum Reading<'a> {
+    Periodic,
+    /// A promotion, which leaves out the groups that match these patterns.
+    Exact(&'a [String]),
+}
+
 /// The result of one copy.
 #[derive(Default)]
 struct Report {
@@ -69,6 +81,13 @@ struct Report {
     skipped: BTreeMap<String, String>,
     /// The first reason for which a group lacks an offset that it should have.
     error: Option<String>,
+    active: Vec<ActiveGroup>,
+}
+
+impl Reading<'_> {
+    fn leaves_out(self, group: &str) -> bool {
+        matches!(self, Reading::Exact(left) if left.iter().any(|it| pattern::matches(it, group)))
+    }
 }
 
 impl Report {
@@ -97,6 +116,8 @@ struct Copier<'a> {
     denied: HashMap<GroupId, Duration>,
     /// When the copies were last checked for deletions at the source.
     pruned_at: Duration,
+    /// When the groups of the stopped topics were last read.
+    watched_at: Duration,
     /// Whether the last copy was incomplete.
     has_failed: bool,
     holdback: Holdback,
@@ -112,6 +133,7 @@ pub(super) async fn run(broker: &Arc<Broker>, name: &str, source: &Source, mut r
         histories: HashMap::new(),
         denied: HashMap::new(),
         pruned_at: Duration::ZERO,
+        watched_at: Duration::ZERO,
         has_failed: false,
         holdback: Holdback::default(),
         seen_starts: HashMap::new(),
@@ -122,7 +144,7 @@ pub(super) async fn run(broker: &Arc<Broker>, name: &str, source: &Source, mut r
         tokio::select! {
             _ = ticks.tick() => copier.copy_all().await,
             Some(request) = requests.recv() => {
-                let result = copier.copy_exactly(&request.topics).await;
+                let result = copier.copy_exactly(&request.topics, &request.left_groups).await;
                 // The promotion may have stopped waiting.
                 let _ = request.result.send(result);
             }
@@ -135,7 +157,8 @@ impl Copier<'_> {
         let (broker, name) = (self.broker, self.name);
         let (image, started_at) = (broker.topics.image(), broker.clock.monotonic());
         let targets = targets(&image, name);
-        let mirror = image.mirrors.get(name).filter(|mirror| !mirror.group_patterns.is_empty() && !targets.is_empty());
+        let with_groups = image.mirrors.get(name).filter(|mirror| !mirror.group_patterns.is_empty());
+        let mirror = with_groups.filter(|_| !targets.is_empty());
         if mirror.is_some() {
             create_offsets_topic(broker, &image).await;
         }
@@ -148,7 +171,7 @@ impl Copier<'_> {
         let is_coordinator =
             offsets_topic.is_some_and(|it| it.partitions.iter().any(|it| it.leader == broker.node_id()));
         let (report, is_running) = match mirror.filter(|_| is_coordinator) {
-            Some(mirror) => (self.copy(&image, mirror, &targets, false).await, true),
+            Some(mirror) => (self.copy(&image, mirror, &targets, Reading::Periodic).await, true),
             None => (Report::default(), false),
         };
         broker.mirror_status.update(name, |status| {
@@ -159,11 +182,17 @@ impl Copier<'_> {
                 status.offsets_copied_at = is_running.then_some(started_at);
             }
             (status.skipped_groups, status.offsets_error) = (report.skipped, report.error);
+            status.active_groups[0] = report.active.into();
         });
+        match with_groups.filter(|_| is_coordinator) {
+            Some(mirror) => self.watch_stopped(&image, mirror).await,
+            None => broker.mirror_status.update(name, |status| status.active_groups[1] = Arc::default()),
+        }
     }
 
-    /// The last copy before a promotion, for which no offset may be missing or held by an open transaction.
-    async fn copy_exactly(&mut self, topics: &[Arc<str>]) -> Result<(), String> {
+    /// The last copy before a promotion, for which no group may be running at the source, and no offset be missing or held
+    /// by an open transaction.
+    async fn copy_exactly(&mut self, topics: &[Arc<str>], left_groups: &[String]) -> Result<(), String> {
         let image = self.broker.topics.image();
         let (all, mut targets) = (targets(&image, self.name), Targets::new());
         for topic in topics {
@@ -171,22 +200,27 @@ impl Copier<'_> {
             targets.insert(topic.clone(), *target);
         }
         let mirror = image.mirrors.get(self.name).ok_or("the mirror does not exist")?;
-        let report = self.copy(&image, mirror, &targets, true).await;
+        let mut report = self.copy(&image, mirror, &targets, Reading::Exact(left_groups)).await;
+        if let Some(running) = std::mem::take(&mut report.active).iter().find(|it| it.has_source_members) {
+            report.fail(&running.name, "it has members at the source");
+        }
         self.broker.mirror_status.update(self.name, |status| status.skipped_groups.extend(report.skipped));
         report.error.map_or(Ok(()), Err)
     }
 
-    async fn copy(&mut self, image: &Image, mirror: &Mirror, targets: &Targets, is_exact: bool) -> Report {
-        let mut report = Report::default();
+    async fn copy(&mut self, image: &Image, mirror: &Mirror, targets: &Targets, reading: Reading<'_>) -> Report {
+        let (mut report, is_exact) = (Report::default(), matches!(reading, Reading::Exact(_)));
         if is_exact {
             self.denied.clear();
         }
         self.denied.keys().for_each(|group| report.skip(group, DENIED));
-        let result = match self.read(image, mirror, targets, is_exact, &mut report).await {
+        let result = match self.read(image, mirror, targets, reading, &mut report).await {
             Ok(groups) => {
+                report.active = self.active_groups(&groups);
                 let (now, mut missing) = (self.broker.clock.monotonic(), deleted::Copies::new());
                 if report.error.is_none() && (is_exact || self.pruned_at + PRUNE_INTERVAL <= now) {
                     (self.pruned_at, missing) = (now, self.missing_copies(&groups, mirror, targets));
+                    missing.retain(|group, _| !reading.leaves_out(group));
                 }
                 if !is_exact {
                     self.release(&groups, targets, &mut report).await;
@@ -209,12 +243,12 @@ impl Copier<'_> {
         image: &Image,
         mirror: &Mirror,
         targets: &Targets,
-        is_exact: bool,
+        reading: Reading<'_>,
         report: &mut Report,
     ) -> Result<Vec<SourceGroup>, SourceError> {
         // No broker lists the groups of a partition without a leader. A principal that may not describe the topic cannot
         // detect that, and would fill the source's audit log by trying every second.
-        let (metadata, stability) = if is_exact {
+        let (metadata, stability) = if matches!(reading, Reading::Exact(_)) {
             let names: Vec<Arc<str>> = targets.keys().cloned().chain([CONSUMER_OFFSETS.into()]).collect();
             let metadata = self.source.confirmed_metadata(Some(&names)).await?;
             let stability = self.stability(metadata.clone(), targets).await;
@@ -230,7 +264,10 @@ impl Copier<'_> {
         }
         let node = self.broker.node_id();
         let is_wanted = |group: &str| {
-            mirror.matches_group(group) && coordinates(image, node, group) && !self.denied.contains_key(group)
+            mirror.matches_group(group)
+                && coordinates(image, node, group)
+                && !self.denied.contains_key(group)
+                && !reading.leaves_out(group)
         };
         let connections: Vec<_> = metadata.brokers.keys().filter_map(|id| self.source.broker(*id)).collect();
         let mut calls = Vec::new();
@@ -264,16 +301,22 @@ impl Copier<'_> {
         Ok(groups)
     }
 
-    /// Naming every partition for every group is costly, and needless if the source shows that no transaction holds offsets.
+    /// Naming every partition for a group is costly, and needless if the source shows that the transactions which may hold its
+    /// offsets have ended.
     async fn stability(&self, mut metadata: SourceMetadata, targets: &Targets) -> Stability {
-        let sizes =
+        let topics =
             targets.keys().filter_map(|name| Some((name.clone(), metadata.topic(name)?.partitions.len()))).collect();
         metadata.topics.retain(|name, _| &**name == CONSUMER_OFFSETS);
         let ends = self.source.ends(&metadata, Isolation::ReadUncommitted).await.unwrap_or_default();
-        let stable = self.source.ends(&metadata, Isolation::ReadCommitted).await.unwrap_or_default();
-        match ends.get(CONSUMER_OFFSETS).zip(stable.get(CONSUMER_OFFSETS)) {
-            Some((ends, stable)) if stable.iter().zip(ends).all(|(stable, end)| stable >= end) => Stability::Required,
-            _ => Stability::RequiredIn(sizes),
+        let mut pauses = TRANSACTION_PAUSES.into_iter();
+        loop {
+            let stable = self.source.ends(&metadata, Isolation::ReadCommitted).await.unwrap_or_default();
+            let pairs = stable.values().flatten().zip(ends.values().flatten());
+            let is_open = Vec::from_iter(pairs.map(|(stable, end)| stable < end));
+            match pauses.next().filter(|_| is_open.contains(&true)) {
+                Some(pause) => tokio::time::sleep(pause).await,
+                None => return Stability::RequiredIn { topics, is_open },
+            }
         }
     }
 
@@ -293,10 +336,13 @@ impl Copier<'_> {
                 Ok(offsets) => offsets,
                 // It was deleted after it was listed.
                 Err(ResponseError::GroupIdNotFound) => continue,
-                // A wildcard selects only the groups that the principal may describe, but a named group is required.
+                // Until a promotion, a wildcard selects only the groups that the principal may describe.
                 Err(ResponseError::GroupAuthorizationFailed) => {
                     report.skip(&id, DENIED);
-                    if named_groups(mirror).any(|name| name == &*id) {
+                    if is_exact {
+                        let acl = self.source.acl_command("--operation Describe --group '*'");
+                        report.fail(&id, format_args!("{DENIED}; pass --leave-group, or run there: {acl}"));
+                    } else if named_groups(mirror).any(|name| name == &*id) {
                         report.fail(&id, format_args!("{DENIED}; grant it, or remove the group with `alter`"));
                     } else {
                         self.denied.insert(id, now);
@@ -385,10 +431,14 @@ impl Copier<'_> {
 
 /// The topics that are mirroring. In a topic that has diverged, the source's offsets may refer to other records.
 fn targets(image: &Image, mirror: &str) -> Targets {
+    targets_in(image, mirror, MirrorState::Mirroring)
+}
+
+fn targets_in(image: &Image, mirror: &str, state: MirrorState) -> Targets {
     // Only a failback finds earlier commits. A rewind alone must not move a group that consumes here to the source's offset.
     let is_failback = image.mirrors.get(mirror).is_some_and(|mirror| mirror.failback);
-    let mirroring = image.mirrors.topics_of(mirror).filter(|(_, topic)| topic.state == MirrorState::Mirroring);
-    let targets = mirroring.filter_map(|(id, topic)| {
+    let selected = image.mirrors.topics_of(mirror).filter(|(_, topic)| topic.state == state);
+    let targets = selected.filter_map(|(id, topic)| {
         let since_ms = if is_failback { rewinds::mirrored_since_ms(image, id, topic) } else { 0 };
         Some((image.topic_by_id(id)?.name.clone(), Target { id, source_id: topic.source_id, since_ms }))
     });

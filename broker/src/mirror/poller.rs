@@ -121,7 +121,8 @@ impl Poller<'_> {
         let addresses = found.metadata.addresses();
         if addresses != mirror.source_brokers {
             let (name, servers) = (self.name.to_owned(), mirror.bootstrap_servers.clone());
-            self.commit(move |catalog, _| mirrors::set_source_brokers(catalog, &name, &servers, &addresses)).await?;
+            commit(self.broker, move |catalog, _| mirrors::set_source_brokers(catalog, &name, &servers, &addresses))
+                .await?;
         }
         let deleted = self.deleted(running, &found.metadata, &mut polled).await.map_err(|error| error.to_string())?;
         self.fail(deleted, Cause::SourceDeleted, DELETED.to_owned()).await?;
@@ -142,7 +143,8 @@ impl Poller<'_> {
         let topics = Arc::new(topics);
         let (name, source) = (self.name.to_owned(), topics.clone());
         let plan =
-            self.commit(move |catalog, surroundings| mirrors::follow(catalog, surroundings, &name, &source)).await?;
+            commit(self.broker, move |catalog, surroundings| mirrors::follow(catalog, surroundings, &name, &source))
+                .await?;
         let errors = plan.outcomes.into_iter().filter_map(|it| Some((it.topic, it.result.err()?.to_string())));
         let errors: BTreeMap<String, String> = errors.collect();
         self.followed = plan.commands.is_empty().then(|| Followed { metadata_version, topics, errors: errors.clone() });
@@ -185,21 +187,21 @@ impl Poller<'_> {
 
     async fn fail(&self, topics: Vec<Uuid>, cause: Cause, reason: String) -> Result<(), String> {
         if !topics.is_empty() {
-            self.commit(move |catalog, _| mirrors::fail(catalog, &topics, cause, &reason)).await?;
+            commit(self.broker, move |catalog, _| mirrors::fail(catalog, &topics, cause, &reason)).await?;
         }
         Ok(())
     }
+}
 
-    async fn commit(
-        &self,
-        decide: impl FnOnce(&Catalog, &Surroundings<'_>) -> Plan + Send + 'static,
-    ) -> Result<Plan, String> {
-        let broker = self.broker.clone();
-        let commit =
-            move || broker.topics.change_mirror(false, |catalog, surroundings| Ok(decide(catalog, surroundings)));
-        let committed = spawn::blocking(commit).await.map_err(|error| error.to_string())?;
-        committed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
-    }
+/// Commits a decision of the active controller.
+pub(super) async fn commit(
+    broker: &Arc<Broker>,
+    decide: impl FnOnce(&Catalog, &Surroundings<'_>) -> Plan + Send + 'static,
+) -> Result<Plan, String> {
+    let broker = broker.clone();
+    let commit = move || broker.topics.change_mirror(false, |catalog, surroundings| Ok(decide(catalog, surroundings)));
+    let committed = spawn::blocking(commit).await.map_err(|error| error.to_string())?;
+    committed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
 fn running(image: &Image, mirror: &str) -> Vec<Running> {

@@ -1,15 +1,18 @@
-//! The checks of a promotion: before it, that nothing is left to copy; after it, that the source has not moved.
+//! The checks of a promotion: before it, that nothing is left to copy and no client uses the source (`usage`); after it, that the source has not moved.
 //!
 //! A mirror cannot fence the source's producers, so the second check is what detects one that was still running. Both run
 //! on a broker, because they call other brokers.
+
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, try_join, try_join_all};
+use futures_util::future::{join, try_join_all};
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::topic::{stored, validate};
+use jackdaw_broker_core::controller::mirrors::{Event, Report, min_isr_warning};
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
@@ -17,13 +20,14 @@ use jackdaw_protocol::messages::describe_mirrors_response::{DescribedMirror, Des
 use jackdaw_protocol::messages::{DescribeMirrorsRequest, StrBytes};
 use uuid::Uuid;
 
-use super::discovery::{DELETION_SETTINGS, NO_SETTINGS, effective_settings, min_isr_warning, read_settings};
+use super::discovery::{DELETION_SETTINGS, NO_SETTINGS, effective_settings, read_settings};
 use super::replica::UNCHECKED;
 use super::source::{Isolation, Source, SourceError, SourceMetadata, topic_name};
 use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::control_plane::call::call_here;
 use crate::replication::leader_offsets::{ByPartition, Leaders, led_here};
+pub(crate) use usage::Conditions;
 
 /// The time that a broker of this cluster has to respond, which may include a copy of offsets.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -45,6 +49,8 @@ pub(crate) enum NotReady {
     Topics(BTreeMap<String, String>),
     /// The source or a broker could not be checked.
     Unknown(String),
+    /// The mirror's principal lacks a permission, so waiting does not help.
+    Denied(String),
 }
 
 impl From<SourceError> for NotReady {
@@ -61,6 +67,7 @@ impl From<SourceError> for NotReady {
 pub(crate) struct Promotion {
     image: Arc<Image>,
     name: String,
+    conditions: Conditions,
     /// Whether it stops the mirror itself, after which no topic is added.
     is_whole: bool,
     /// The selected topics that are mirroring, with their ids at the source.
@@ -89,17 +96,17 @@ impl Findings {
     }
 }
 
-type Progress = HashMap<TopicPartition, DescribedMirrorPartition>;
+type Progress<'a> = HashMap<TopicPartition, &'a DescribedMirrorPartition>;
 
 impl Promotion {
     /// Selects the named topics of a mirror, or all of them.
-    pub(crate) fn new(image: Arc<Image>, name: &str, selected: &BTreeSet<&str>) -> Promotion {
+    pub(crate) fn new(image: Arc<Image>, name: &str, selected: &BTreeSet<&str>, conditions: Conditions) -> Promotion {
         let mirroring = image.mirrors.topics_of(name).filter(|(_, topic)| topic.state == MirrorState::Mirroring);
         let topics = mirroring.filter_map(|(id, topic)| Some((image.topic_by_id(id)?.clone(), topic.source_id)));
         let topics = topics.filter(|(topic, _)| selected.is_empty() || selected.contains(&*topic.name)).collect();
         let is_whole =
             selected.is_empty() && image.mirrors.get(name).is_some_and(|it| it.state != MirrorState::Stopped);
-        Promotion { image, name: name.to_owned(), is_whole, topics }
+        Promotion { image, name: name.to_owned(), conditions, is_whole, topics }
     }
 
     /// The number of partitions that [`Promotion::check`] covers.
@@ -107,7 +114,7 @@ impl Promotion {
         self.topics.iter().map(|(topic, _)| topic.partitions.len()).sum()
     }
 
-    /// Checks that all records are copied and no transaction is open, and then copies the groups' offsets a last time.
+    /// Checks that all records are copied and the topics are not in use at the source, and then copies the groups' offsets a last time.
     /// Returns `None` if nothing is left to stop, as when a promotion is repeated.
     pub(crate) async fn check(self, broker: &Arc<Broker>) -> Result<Option<Checked>, NotReady> {
         let Some(mirror) = self.image.mirrors.get(&self.name).filter(|_| self.is_whole || !self.topics.is_empty())
@@ -115,12 +122,18 @@ impl Promotion {
             return Ok(None);
         };
         let source = Source::of(&self.name, mirror)?;
-        let (read, copied) = join(self.read_source(broker, &source), self.progress(broker)).await;
-        let ((ends, Findings { mut incomplete, warnings }), (copied, unchecked)) = (read?, copied?);
+        let (read, copied) = join(self.read_source(broker, &source), self.reports(broker)).await;
+        let ((ends, Findings { mut incomplete, warnings }), reports) = (read?, copied?);
+        if !self.topics.is_empty()
+            && let Some(problem) = source.hidden_groups(mirror).await?
+        {
+            return Err(NotReady::Denied(problem));
+        }
+        let (copied, unchecked) = progress(&reports);
         for (name, ends) in &ends {
-            let mut lagging = (0..)
-                .zip(ends)
-                .filter_map(|(index, end)| lag(index, *end, copied.get(&TopicPartition::new(name.clone(), index))));
+            let mut lagging = (0..).zip(ends).filter_map(|(index, end)| {
+                lag(index, *end, copied.get(&TopicPartition::new(name.clone(), index)).copied())
+            });
             if let Some(first) = lagging.next() {
                 let reason = match lagging.count() {
                     0 => first,
@@ -131,6 +144,14 @@ impl Promotion {
                 let reason = "its keys are being compared with the source's, to check for missing tombstones";
                 incomplete.entry(name.to_string()).or_insert_with(|| reason.to_owned());
             }
+        }
+        for (name, reason) in
+            self.conditions.obstacles(&reports).into_iter().filter(|(name, _)| ends.contains_key(*name))
+        {
+            incomplete
+                .entry(name.to_owned())
+                .and_modify(|earlier| *earlier += &format!("; {reason}"))
+                .or_insert(reason);
         }
         if !incomplete.is_empty() {
             return Err(NotReady::Topics(incomplete));
@@ -149,11 +170,9 @@ impl Promotion {
         let (mut findings, starts) = (Findings { incomplete, ..Findings::default() }, source.starts(&metadata).await?);
         // Before the end offsets are read, so that a write during the wait prevents the promotion.
         self.await_deletions(broker, local_starts.clone(), &starts, &mut findings).await;
-        let (ends, stable) = try_join(
-            source.ends(&metadata, Isolation::ReadUncommitted),
-            source.ends(&metadata, Isolation::ReadCommitted),
-        )
-        .await?;
+        // In this order, a write between the two is not taken for a transaction.
+        let ends = source.ends(&metadata, Isolation::ReadUncommitted).await?;
+        let stable = source.ends(&metadata, Isolation::ReadCommitted).await?;
         for (name, stable) in &stable {
             let mut pairs = stable.iter().zip(ends.get(name).into_iter().flatten()).enumerate();
             if let Some((index, (offset, _))) = pairs.find(|(_, (stable, end))| stable < end) {
@@ -283,24 +302,13 @@ impl Promotion {
         }
     }
 
-    /// What the local leaders report, by topic and index, and the topics that are [`UNCHECKED`].
-    async fn progress(&self, broker: &Arc<Broker>) -> Result<(Progress, BTreeSet<Arc<str>>), NotReady> {
-        let leaders = self.topics.iter().flat_map(|(topic, _)| &topic.partitions).map(|partition| partition.leader);
-        let leaders: BTreeSet<i32> = leaders.filter(|leader| *leader >= 0).collect();
-        let (mut progress, mut unchecked) = (Progress::new(), BTreeSet::new());
-        for topic in self.describe(broker, leaders, &[]).await?.into_iter().flat_map(|mirror| mirror.topics) {
-            let name: Arc<str> = topic.name.as_str().into();
-            if topic.reason.as_deref() == Some(UNCHECKED) {
-                unchecked.insert(name.clone());
-            }
-            progress.extend(
-                topic
-                    .partitions
-                    .into_iter()
-                    .map(|partition| (TopicPartition::new(name.clone(), partition.index), partition)),
-            );
-        }
-        Ok((progress, unchecked))
+    /// What the local leaders and the group coordinators report.
+    async fn reports(&self, broker: &Arc<Broker>) -> Result<Vec<DescribedMirror>, NotReady> {
+        let has_groups = self.image.mirrors.get(&self.name).is_some_and(|it| !it.group_patterns.is_empty());
+        let offsets_topic = self.image.topic(CONSUMER_OFFSETS).filter(|_| has_groups && !self.topics.is_empty());
+        let partitions = self.topics.iter().map(|(topic, _)| topic).chain(offsets_topic).flat_map(|it| &it.partitions);
+        let leaders = partitions.map(|partition| partition.leader).filter(|leader| *leader >= 0);
+        self.describe(broker, leaders.collect(), DescribeMirrorsRequest::default()).await
     }
 
     /// Has every coordinator copy the offsets of its groups.
@@ -314,7 +322,10 @@ impl Promotion {
         };
         let before = leaders(&self.image).ok_or_else(|| unknown("__consumer_offsets is missing, or lacks a leader"))?;
         let coordinators = before.iter().map(|(leader, _)| *leader).collect();
-        let mirrors = self.describe(broker, coordinators, &names(&self.topics)).await?;
+        let request = DescribeMirrorsRequest::default()
+            .with_copy_offsets_of(self.topics.iter().map(|(topic, _)| topic_name(&topic.name)).collect())
+            .with_left_groups(self.conditions.left_groups.iter().cloned().map(StrBytes::from_string).collect());
+        let mirrors = self.describe(broker, coordinators, request).await?;
         if let Some(error) = mirrors.iter().find_map(|mirror| mirror.offsets_error.as_deref()) {
             return Err(unknown(error));
         }
@@ -326,11 +337,9 @@ impl Promotion {
         &self,
         broker: &Arc<Broker>,
         nodes: BTreeSet<i32>,
-        copy_offsets_of: &[Arc<str>],
+        request: DescribeMirrorsRequest,
     ) -> Result<Vec<DescribedMirror>, NotReady> {
-        let request = DescribeMirrorsRequest::default()
-            .with_names(vec![StrBytes::from_string(self.name.clone())])
-            .with_copy_offsets_of(copy_offsets_of.iter().map(|name| topic_name(name)).collect());
+        let request = request.with_names(vec![StrBytes::from_string(self.name.clone())]);
         let mut calls = Vec::new();
         for node in nodes {
             let call = self.describe_at(broker, node, &request);
@@ -362,6 +371,17 @@ impl Promotion {
 }
 
 impl Checked {
+    /// The reports that store where the source ended, so that any later write is detected.
+    pub(crate) fn source_ends(&self) -> Vec<Report> {
+        let mut reports = Vec::new();
+        for (topic, _) in &self.promotion.topics {
+            for (partition, end) in (0..).zip(self.ends.get(&topic.name).into_iter().flatten()) {
+                reports.push(Report { topic: topic.id, partition, leader_epoch: -1, event: Event::SourceEnd(*end) });
+            }
+        }
+        reports
+    }
+
     /// The topics that have changed at the source since the check, each with what the operator must know.
     pub(crate) async fn moved(&self) -> Result<BTreeMap<String, String>, SourceError> {
         let (metadata, mut moved) = self.promotion.compare_topics(&self.source).await?;
@@ -383,6 +403,19 @@ impl Checked {
         }
         Ok(moved)
     }
+}
+
+/// The partitions that their leaders report, and the topics that are [`UNCHECKED`].
+fn progress(reports: &[DescribedMirror]) -> (Progress<'_>, BTreeSet<Arc<str>>) {
+    let (mut progress, mut unchecked) = (Progress::new(), BTreeSet::new());
+    for topic in reports.iter().flat_map(|mirror| &mirror.topics) {
+        let name: Arc<str> = topic.name.as_str().into();
+        if topic.reason.as_deref() == Some(UNCHECKED) {
+            unchecked.insert(name.clone());
+        }
+        progress.extend(topic.partitions.iter().map(|it| (TopicPartition::new(name.clone(), it.index), it)));
+    }
+    (progress, unchecked)
 }
 
 /// Local retention begins with the promotion, so the source's latest settings must have arrived.

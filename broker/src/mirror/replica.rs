@@ -192,7 +192,10 @@ pub(crate) const UNCHECKED: &str = "the check for missing tombstones is pending:
 /// Records that this broker leads a partition of `topic` in `epoch`, before it appends in that epoch.
 pub(crate) fn begin_leadership(partition: &Partition, topic: &TopicImage, state: &MirrorTopic, epoch: i32) {
     let end = end_if_may_have_gap(partition, topic, state);
-    partition.mirror().track(|tracker| tracker.unchecked.lead(epoch, end));
+    partition.mirror().track(|tracker| {
+        tracker.unchecked.lead(epoch, end);
+        tracker.writes.lead(epoch);
+    });
 }
 
 fn end_if_may_have_gap(partition: &Partition, topic: &TopicImage, state: &MirrorTopic) -> Option<i64> {

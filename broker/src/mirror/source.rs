@@ -5,6 +5,7 @@
 //! - `metadata`: the source's topics and leaders.
 //! - `groups`: the source's groups and their offsets.
 //! - `offsets`: the ends of its partitions.
+//! - `permissions`: what the mirror's principal may do there.
 //! - `error`: why a call failed.
 //!
 //! The client is built on `peer`. The active controller polls the source each second (`mirror/poller.rs`), less often
@@ -17,10 +18,9 @@
 //!
 //! - A request is sent only on a TCP connection that has reported the mirror's source cluster id, and after the
 //!   source's throttle time.
-//! - A mirror needs only a consumer's permissions. A topic whose settings it may not read is created with unlimited
+//! - Records need only a consumer's permissions. A topic whose settings it may not read is created with unlimited
 //!   retention.
-//! - A group that the source denies is skipped if only a wildcard selects it. If the mirror names it, it prevents a
-//!   promotion.
+//! - A group that the source denies or may hide prevents a promotion. Until then it is skipped, if only a wildcard selects it.
 //! - A mirror's client properties name no file of a broker.
 //! - A topic counts as deleted only if the source reports it as unknown by name; an error or a missing permission does
 //!   not count.
@@ -38,6 +38,7 @@ mod error;
 mod groups;
 mod metadata;
 mod offsets;
+mod permissions;
 mod settings;
 
 use std::collections::{HashMap, HashSet};

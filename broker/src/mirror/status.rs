@@ -27,11 +27,25 @@ pub(crate) struct MirrorStatus {
     pub(crate) offsets_copied_at: Option<Duration>,
     /// Why the last copy was incomplete.
     pub(crate) offsets_error: Option<String>,
+    /// The groups of this node's coordinator that use mirroring topics, and those that use stopped ones.
+    pub(crate) active_groups: [Arc<[ActiveGroup]>; 2],
+}
+
+/// A group of the source that has members in either cluster.
+#[derive(Debug)]
+pub(crate) struct ActiveGroup {
+    pub(crate) name: Arc<str>,
+    pub(crate) has_source_members: bool,
+    pub(crate) has_local_members: bool,
+    /// The mirror topics in which it has offsets at the source.
+    pub(crate) topics: BTreeSet<Arc<str>>,
 }
 
 /// A request to copy the offsets in these topics exactly, as a promotion needs.
 pub(crate) struct CopyRequest {
     pub(crate) topics: Vec<Arc<str>>,
+    /// Patterns of the groups that stay at the source.
+    pub(crate) left_groups: Vec<String>,
     pub(crate) result: oneshot::Sender<Result<(), String>>,
 }
 
@@ -65,11 +79,16 @@ impl MirrorStatuses {
     ///
     /// # Errors
     /// Why some group may lack its latest offsets.
-    pub(crate) async fn copy_offsets(&self, mirror: &str, topics: Vec<Arc<str>>) -> Result<(), String> {
+    pub(crate) async fn copy_offsets(
+        &self,
+        mirror: &str,
+        topics: Vec<Arc<str>>,
+        left_groups: Vec<String>,
+    ) -> Result<(), String> {
         let (result, copied) = oneshot::channel();
         if let Some((_, requests)) = self.0.lock().get(mirror) {
             // A full queue drops the request, which is reported below.
-            let _ = requests.try_send(CopyRequest { topics, result });
+            let _ = requests.try_send(CopyRequest { topics, left_groups, result });
         } else {
             drop(result);
         }

@@ -1,4 +1,4 @@
-//! Runs the poller and the offset copier of each mirror, on every node. Each of them checks whether it has work there.
+//! Runs the poller, the offset copier and the watch for late writes of each mirror, on every node. Each of them checks whether it has work there.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::source::Source;
-use super::{offsets, poller};
+use super::{late_writes, offsets, poller};
 use crate::broker::Broker;
 use crate::mirror::status::CopyRequest;
 use crate::spawn::OnFailure;
@@ -29,15 +29,17 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         let mirrors = broker.topics.image().mirrors.clone();
         running.retain(|name, (known, task)| {
+            // A stop clears the status, and ends the requests to a lost source.
+            let is_stopped = |mirror: &Mirror| mirror.state == MirrorState::Stopped;
             let is_kept =
-                mirrors.get(name).is_some_and(|it| it.state != MirrorState::Stopped && Source::is_same(known, it));
+                mirrors.get(name).is_some_and(|it| is_stopped(it) == is_stopped(known) && Source::is_same(known, it));
             if !is_kept {
                 task.abort();
                 broker.mirror_status.close(name);
             }
             is_kept
         });
-        for (name, mirror) in mirrors.by_name.iter().filter(|(_, mirror)| mirror.state != MirrorState::Stopped) {
+        for (name, mirror) in mirrors.by_name.iter() {
             running.entry(name.clone()).or_insert_with(|| {
                 let (name, followed) = (name.clone(), mirror.clone());
                 let start = move |broker: Arc<Broker>| {
@@ -56,7 +58,11 @@ async fn follow(broker: Arc<Broker>, name: String, mirror: Mirror, requests: mps
     // Each has its own connections, so that a large Metadata response delays no offsets.
     match (Source::of(&name, &mirror), Source::of(&name, &mirror)) {
         (Ok(for_topics), Ok(for_groups)) => {
-            tokio::join!(poller::run(&broker, &name, &for_topics), offsets::run(&broker, &name, &for_groups, requests));
+            tokio::join!(
+                poller::run(&broker, &name, &for_topics),
+                late_writes::run(&broker, &name, &for_topics),
+                offsets::run(&broker, &name, &for_groups, requests)
+            );
         }
         (Err(error), _) | (_, Err(error)) => {
             tracing::warn!(mirror = name, %error, "cannot use the mirror's client properties; replace them with `alter`");

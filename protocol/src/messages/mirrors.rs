@@ -36,6 +36,12 @@ api! {
             is_checked: bool,
             /// The number of mirroring partitions that it has checked. The controller rejects another number.
             checked_partitions: i32 = -1,
+            /// For `promote`: for how long the source must have had no direct write.
+            quiet_ms: i64 [tag 0],
+            /// For `promote`: patterns of the groups that stay at the source.
+            left_groups: Vec<StrBytes> [tag 1],
+            /// 1 if writes are forwarded to the source, and 0 if not.
+            forward: i8 [tag 2] = -1,
         }
         pub struct MirrorProperty {
             name: StrBytes,
@@ -47,6 +53,7 @@ api! {
         pub struct AlterMirrorResponse {
             throttle_time_ms: i32,
             error_code: i16,
+            /// Without an error code, it is a warning.
             error_message: Option<StrBytes> = None,
             source_cluster_id: StrBytes,
             /// The topics that the action changes, and those that it cannot change.
@@ -73,6 +80,10 @@ api! {
             names: Vec<StrBytes>,
             /// Between brokers: the topics whose group offsets the node copies once more before it responds.
             copy_offsets_of: Vec<TopicName>,
+            /// Patterns of the groups that this copy leaves out.
+            left_groups: Vec<StrBytes> [tag 0],
+            /// Between brokers: the topics whose forwarded writes the node completes before it responds. It delays further ones.
+            delay_writes_of: Vec<TopicName> [tag 1],
         }
     }
     response 0..=0 {
@@ -110,6 +121,15 @@ api! {
             offsets_error: Option<StrBytes> = None,
             /// The mirror topics that the principal may describe.
             topics: Vec<DescribedMirrorTopic>,
+            /// The groups of this node's coordinator that have offsets in those topics at the source, and members in either cluster.
+            active_groups: Vec<ActiveGroup> [tag 0],
+            forward: bool [tag 1],
+        }
+        pub struct ActiveGroup {
+            name: StrBytes,
+            has_source_members: bool,
+            has_local_members: bool,
+            topics: Vec<TopicName>,
         }
         pub struct SkippedResource {
             name: StrBytes,
@@ -140,6 +160,10 @@ api! {
             diverged_at: i64 = -1,
             /// How many offsets the source deleted before they were copied.
             lost_offsets: i64,
+            /// For how long the source has had no write that this cluster did not forward; `i64::MAX` if it never had one.
+            quiet_ms: i64 [tag 0] = -1,
+            /// Whether that time began with such a write, and not when this leader began to watch.
+            has_direct_write: bool [tag 1],
         }
     }
 }

@@ -177,7 +177,7 @@ fn a_mirror_brings_a_registry_along_which_is_read_only_until_the_promotion() {
     target.wait_for("the copied schema", || registry.schema(41) == Ok(avro("Old")));
     assert_eq!(registry.register("old", &avro("Old")), Ok(41));
     assert_eq!(registry.register("new", &avro("New")), Err(42205));
-    jackdaw(&target, "mirror promote old --yes").expect(0);
+    jackdaw(&target, "mirror promote old --quiet 0s --yes").expect(0);
     let [first, second] = ["New", "Newer"].map(|name| registry.register(name, &avro(name)).unwrap());
     assert!(first > 1_000_000 && second == first + 1, "the source may have assigned further ids: {first} {second}");
 }

@@ -127,7 +127,7 @@ const MIRRORED_PARTITIONS: &[Step] = &[
     ("describing", Linear, |it| it.run("mirror describe standby")),
     ("pausing", Linear, |it| it.run("mirror pause standby")),
     ("resuming", Linear, |it| it.run("mirror resume standby")),
-    ("promoting", Linear, |it| it.run("mirror promote standby --yes")),
+    ("promoting", Linear, |it| it.run("mirror promote standby --quiet 0s --yes")),
 ];
 
 const SHARE_PARTITIONS: &[Step] = &[

@@ -7,7 +7,7 @@ mod compare;
 pub mod condition;
 pub mod verify;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_client::{Client, ClientError, text};
 use jackdaw_protocol::messages::describe_mirrors_response::{
@@ -52,7 +52,28 @@ pub struct Mirror {
     /// Matching topics and groups that are not copied, each with the reason.
     pub skipped_topics: BTreeMap<String, String>,
     pub skipped_groups: BTreeMap<String, String>,
+    /// By name, the groups of its topics that have members in either cluster.
+    pub active_groups: BTreeMap<String, ActiveGroup>,
     pub topics: Vec<MirrorTopic>,
+}
+
+/// A group that has offsets in mirror topics at the source.
+#[derive(Debug, Clone, Default, Serialize)]
+pub struct ActiveGroup {
+    pub has_source_members: bool,
+    pub has_local_members: bool,
+    pub topics: BTreeSet<String>,
+}
+
+impl ActiveGroup {
+    /// Where its members are.
+    pub fn place(&self) -> &'static str {
+        match (self.has_source_members, self.has_local_members) {
+            (true, true) => "in both clusters",
+            (true, false) => "at the source",
+            (false, _) => "moved",
+        }
+    }
 }
 
 /// One topic of a mirror.
@@ -85,6 +106,10 @@ pub struct MirrorPartition {
     pub diverged_at: Option<i64>,
     /// How many offsets the source deleted or lost before they were copied.
     pub lost_offsets: i64,
+    /// For how long no client has written to the source directly. `i64::MAX` if none ever has.
+    pub quiet_ms: Option<i64>,
+    /// Whether that time began with a write, and not when the leader began to watch.
+    pub has_direct_write: bool,
 }
 
 /// How far some partitions are behind the source. A value is unknown if it is unknown for any of them.
@@ -140,6 +165,12 @@ impl Mirror {
         self.offsets_error = self.offsets_error.take().or_else(|| optional(it.offsets_error.as_ref()));
         self.offsets_age_seconds =
             self.offsets_age_seconds.into_iter().chain(seconds(it.offsets_age_ms)).reduce(f64::max);
+        for reported in &it.active_groups {
+            let group = self.active_groups.entry(reported.name.to_string()).or_default();
+            group.has_source_members |= reported.has_source_members;
+            group.has_local_members |= reported.has_local_members;
+            group.topics.extend(reported.topics.iter().map(|topic| topic.to_string()));
+        }
         for reported in &it.topics {
             if let Ok(at) = self.topics.binary_search_by(|topic| topic.name.as_str().cmp(reported.name.as_str())) {
                 let topic = &mut self.topics[at];
@@ -173,6 +204,13 @@ impl Mirror {
 
     pub fn topic(&self, name: &str) -> Option<&MirrorTopic> {
         self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).ok().map(|at| &self.topics[at])
+    }
+
+    /// The groups whose offsets are not copied, except those that need none because they have moved here.
+    pub fn skipped_groups(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.skipped_groups
+            .iter()
+            .filter(|(name, _)| self.active_groups.get(*name).is_none_or(|it| it.has_source_members))
     }
 
     /// The number of topics in each state, such as `1 failed, 3 mirroring, 1 stalled`.
@@ -214,6 +252,21 @@ impl MirrorTopic {
         self.partitions.iter().map(|it| it.lost_offsets).fold(0, i64::saturating_add)
     }
 
+    /// The shortest [`MirrorPartition::quiet_ms`], if all partitions have one.
+    pub fn quiet_ms(&self) -> Option<i64> {
+        self.partitions
+            .iter()
+            .map(|it| it.quiet_ms)
+            .min()
+            .flatten()
+            .filter(|_| self.partitions.len() >= self.partition_count)
+    }
+
+    /// The time since the last direct write at the source that a leader has seen.
+    pub fn last_write_ms(&self) -> Option<i64> {
+        self.partitions.iter().filter(|it| it.has_direct_write).filter_map(|it| it.quiet_ms).min()
+    }
+
     /// Why it has failed, or else the first error of a partition, or else a warning.
     pub fn problem(&self) -> Option<String> {
         let error = |it: &MirrorPartition| Some(format!("partition {}: {}", it.partition, it.error.as_ref()?));
@@ -224,8 +277,10 @@ impl MirrorTopic {
 impl MirrorPartition {
     fn new(leader: i32, it: &DescribedMirrorPartition) -> MirrorPartition {
         let (end_offset, source_end_offset) = (known(it.end_offset), known(it.source_high_watermark));
+        let lag = source_end_offset.zip(end_offset).map(|(source, end)| (source - end).max(0));
         let progress = Progress {
-            lag: source_end_offset.zip(end_offset).map(|(source, end)| (source - end).max(0)),
+            // With an error, 0 would hide what the source has received since.
+            lag: lag.filter(|lag| *lag > 0 || it.error.is_none()),
             lag_seconds: seconds(it.lag_ms),
             last_contact_seconds: seconds(it.last_contact_ms),
         };
@@ -238,6 +293,8 @@ impl MirrorPartition {
             error: optional(it.error.as_ref()),
             diverged_at: known(it.diverged_at),
             lost_offsets: it.lost_offsets.max(0),
+            quiet_ms: known(it.quiet_ms),
+            has_direct_write: it.has_direct_write,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `jackdaw mirror`: copies topics from another cluster with the same offsets.
 //!
-//! `change` has the commands that change a mirror, `describe` those that show it, and `source` those that connect to the
+//! `change` has the commands that change a mirror, `describe` those that show it, and `source` and `readiness` those that connect to the
 //! source themselves. `losses` lists what a change leaves behind.
 //!
 //! `tools/admin/src/mirrors.rs` takes the states from the broker with the latest metadata, and the progress from each
@@ -9,22 +9,23 @@
 //! (`mirrors/compare.rs`).
 //!
 //! - A sum of lags is unknown unless every partition has reported one.
-//! - `promote` is not sent while the source's high watermarks grow: a mirror that keeps up has no lag between two
-//!   records of a running producer.
+//! - `promote` needs a quiet source: a mirror that keeps up has no lag between two records of a running producer.
 //! - A confirmed `rewind` names the topics that it showed, so it deletes nothing of a topic that failed after the
 //!   prompt.
 
 mod change;
 mod describe;
 mod losses;
+mod promote;
 mod properties;
+mod readiness;
 mod source;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{ArgGroup, Args, Subcommand};
-use jackdaw_admin::mirrors::change::{Action, Settings};
+use jackdaw_admin::mirrors::change::{Action, Conditions, Settings};
 use jackdaw_admin::mirrors::{self, Mirror, MirrorTopic};
 use jackdaw_client::{Client, human, pattern};
 use jackdaw_terminal::output::{self, CliError, Confirmation, ConnectArgs, OutputArgs};
@@ -94,11 +95,29 @@ enum MirrorCommand {
     Pause(TopicsArgs),
     /// Continue to copy paused topics, and retry failed ones
     Resume(TopicsArgs),
-    /// Check that nothing is left to copy, and make the topics writable
+    /// Report what still uses the source, and what this cluster lacks before a promotion
     ///
-    /// Stop the source's producers first. The command waits until the mirror has every record and group offset, and
-    /// fails if the source still receives records.
-    Promote(WaitingArgs),
+    /// Lists each topic's last write and groups at the source, the missing users and ACLs, and the broker defaults that
+    /// differ. The exit code is 0 only if promote would succeed and no user or ACL is missing, and 3 if that is so but a
+    /// part could not be compared.
+    Check {
+        #[command(flatten)]
+        selection: Selection,
+        #[command(flatten)]
+        source: SourceArgs,
+        #[command(flatten)]
+        conditions: ConditionsArgs,
+    },
+    /// Check that no client uses the topics at the source, and make them writable
+    ///
+    /// The command waits until the mirror has every record and group offset, and the last write at the source is as old as
+    /// --quiet. It fails on a new write, an open transaction, or a group with members there.
+    Promote {
+        #[command(flatten)]
+        waiting: WaitingArgs,
+        #[command(flatten)]
+        conditions: ConditionsArgs,
+    },
     /// Make the topics writable without contacting the source
     ///
     /// Records that were not copied yet stay only in the source, and open transactions are aborted.
@@ -188,6 +207,22 @@ struct WaitingArgs {
 }
 
 #[derive(Debug, Args)]
+struct ConditionsArgs {
+    /// For how long the topics must have had no write at the source
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = human::length)]
+    quiet: i64,
+    /// A group that stays at the source, where it gets no further records; names may be patterns; may be repeated
+    #[arg(long, value_name = "GROUP")]
+    leave_group: Vec<String>,
+}
+
+impl ConditionsArgs {
+    fn read(&self) -> Conditions {
+        Conditions { quiet_ms: self.quiet, left_groups: self.leave_group.clone() }
+    }
+}
+
+#[derive(Debug, Args)]
 struct CopyArgs {
     /// The mirror
     name: String,
@@ -232,6 +267,10 @@ async fn execute(args: MirrorArgs) -> Result<(), CliError> {
         MirrorCommand::Verify { selection, source, last } => {
             return source::verify(&args.connect.client().await?, selection, source, *last, args.output).await;
         }
+        MirrorCommand::Check { selection, source, conditions } => {
+            let client = args.connect.client().await?;
+            return readiness::check(&client, selection, source, conditions.read(), args.output).await;
+        }
         MirrorCommand::CopyAcls(copy) | MirrorCommand::CopyQuotas(copy) => {
             let client = args.connect.client().await?;
             let source = copy.source.connect(&find(&client, &copy.name).await?).await?;
@@ -256,7 +295,9 @@ async fn execute(args: MirrorArgs) -> Result<(), CliError> {
         }
         MirrorCommand::Pause(target) => Order::for_topics(Action::Pause, target, 0),
         MirrorCommand::Resume(target) => Order::for_topics(Action::Resume, target, 0),
-        MirrorCommand::Promote(it) => Order::for_topics(Action::Promote, &it.target, it.timeout),
+        MirrorCommand::Promote { waiting, conditions } => {
+            Order::for_topics(Action::Promote, &waiting.target, waiting.timeout).on(conditions.read())
+        }
         MirrorCommand::Failover(it) => Order::for_topics(Action::Failover, &it.target, it.timeout),
         MirrorCommand::Rewind(it) => Order::for_topics(Action::Rewind, &it.target, it.timeout),
     };

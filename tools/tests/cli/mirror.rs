@@ -78,7 +78,7 @@ fn a_mirror_is_shown_paused_promoted_and_deleted() {
     assert!(local.on_terminal("mirror failover old", "n\n").expect(1).out.contains("OFFSETS-NOT-COPIED"));
     assert_eq!(local.document("mirror failover old --dry-run")[0]["result"], "would fail over");
     assert_eq!(state("mirroring"), Some(1.0));
-    assert_eq!(local.document("mirror promote old --yes")[0]["topics"][0]["state"], "stopped");
+    assert_eq!(local.document("mirror promote old --quiet 0s --yes")[0]["topics"][0]["state"], "stopped");
     local.write(&["produce", "orders"], "e\n");
     assert_eq!(local.line("consume orders --from-beginning --exit").out, "a\nb\nc\nd\ne\n");
     assert_eq!(local.document("mirror verify old")[0]["end_offset"], 4);
@@ -119,7 +119,7 @@ fn a_consumers_permissions_suffice_and_create_warns_that_settings_are_not_copied
 }
 
 #[test]
-fn promote_warns_about_a_group_whose_offsets_are_not_copied() {
+fn promote_fails_for_a_group_that_it_may_not_read_unless_that_is_left_behind() {
     let source = cluster(with_authorizer().set("super.users", "").set("allow.everyone.if.no.acl.found", true));
     source.ok(&["topic", "create", "orders", "-p", "1"]);
     source.write(&["produce", "orders"], "a\n");
@@ -128,7 +128,9 @@ fn promote_warns_about_a_group_whose_offsets_are_not_copied() {
     let local = cluster(Options::new());
     local.mirror(&source);
     local.broker.wait_for("the skipped group", || local.line("mirror describe old").out.contains("group denied"));
-    let promoted = local.line("mirror promote old --yes").expect(0);
+    let rejected = local.line("mirror promote old --quiet 0s --timeout 0s --yes").expect(1);
+    assert!(rejected.err.contains("--operation Describe --group '*'"), "{rejected:?}");
+    let promoted = local.line("mirror promote old --quiet 0s --leave-group denied --yes").expect(0);
     assert!(promoted.err.contains("the offsets of these groups are not copied: denied"), "{promoted:?}");
 }
 
@@ -143,11 +145,11 @@ fn promote_fails_while_a_producer_writes_to_the_source() {
                 requests::produce(&mut producer, "orders", 0, &batch);
             }
         });
-        let promoted = local.line("mirror promote old --yes --timeout 0s");
+        let promoted = local.line("mirror promote old --yes");
         is_done.store(true, Ordering::Relaxed);
         promoted
     });
-    assert!(promoted.expect(1).err.contains("orders"));
+    assert!(promoted.expect(1).err.contains("the source still receives records in orders"));
     assert_eq!(local.document("mirror describe old")["topics"][0]["state"], "mirroring");
 }
 

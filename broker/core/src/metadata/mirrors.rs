@@ -112,6 +112,9 @@ pub struct MirrorPartition {
     /// gap, to 0 if compaction explains that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost_offsets: Option<i64>,
+    /// The source's high watermark at the promotion, or at the first contact after a failover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub source_end: Option<i64>,
 }
 
 /// What is wrong with a mirror topic.
@@ -227,7 +230,7 @@ impl MirrorTopic {
     }
 }
 
-/// Whether a topic setting belongs to this cluster: it is not copied from the source, and can be set on a mirror topic.
+/// Whether a topic setting belongs to this cluster: it does not follow the source's, and can be set on a mirror topic.
 pub(crate) fn is_local_setting(name: &str) -> bool {
     const NAMES: [&str; 5] = [
         "deletion.protection.enable",

@@ -11,7 +11,7 @@ use super::mirrors::{MirrorState, is_local_setting};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "Topic {topic} is a read-only copy in mirror {mirror}. Change {what} at the source, or make the topic writable with \
-     `jackdaw mirror promote {mirror}`."
+     `jackdaw mirror promote {mirror} {topic}`."
 )]
 pub struct ReadOnly {
     topic: String,

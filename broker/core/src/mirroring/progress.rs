@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use super::gaps::Unchecked;
+use super::writes::{Quiet, Writes};
 
 /// A partition that was caught up has no lag for this long after the last response. An idle source responds twice a second.
 const CONTACT_VALID_MS: i64 = 3_000;
@@ -47,12 +48,23 @@ pub struct MirrorProgress {
     pub lag_ms: Option<i64>,
     /// The time since the source last responded for this partition.
     pub last_contact_ms: Option<i64>,
+    /// For how long no client has written to the source directly.
+    pub quiet: Option<Quiet>,
     /// Why it makes no progress.
     pub error: Option<Arc<str>>,
     /// The bytes that this broker has copied since its startup.
     pub bytes: u64,
     /// The records in them.
     pub records: u64,
+}
+
+impl MirrorProgress {
+    /// The offsets that were left to copy at the last contact. With an error, 0 would hide what the source has received since.
+    #[must_use]
+    pub fn lag(&self) -> Option<i64> {
+        Some(self.source_high_watermark?.saturating_sub(self.end_offset).max(0))
+            .filter(|lag| *lag > 0 || self.error.is_none())
+    }
 }
 
 /// The state of one partition.
@@ -74,6 +86,8 @@ pub struct Tracker {
     session: Option<Arc<Contact>>,
     /// The gaps that wait for a recheck. They outlast a leadership, so a pause does not cancel it.
     pub unchecked: Unchecked,
+    /// The writes at the source.
+    pub writes: Writes,
     error: Option<Arc<str>>,
     bytes: u64,
     records: u64,
@@ -85,6 +99,7 @@ impl Tracker {
         self.leave_session();
         self.session = session.cloned();
         self.source_high_watermark = Some(copied.high_watermark);
+        self.writes.observe(copied.high_watermark, at_ms);
         self.is_caught_up = copied.end_offset >= copied.high_watermark;
         self.responded_ms = Some(at_ms);
         self.newest_ms = copied.newest_ms.or(self.newest_ms);
@@ -150,6 +165,7 @@ impl Tracker {
         let age = |at_ms: i64| now_ms.saturating_sub(at_ms).max(0);
         let last_contact_ms = self.responded_ms().map(age);
         let is_current = self.is_caught_up
+            && self.error.is_none()
             && self.source_high_watermark <= Some(end_offset)
             && last_contact_ms.is_some_and(|ms| ms <= CONTACT_VALID_MS);
         // A producer's clock may be ahead, and no record is newer than the response that brought it.
@@ -159,6 +175,7 @@ impl Tracker {
             source_high_watermark: self.source_high_watermark,
             lag_ms: if is_current { Some(0) } else { complete_until_ms.map(age) },
             last_contact_ms,
+            quiet: self.responded_ms().and_then(|at_ms| self.writes.quiet(at_ms)),
             error: self.error.clone(),
             bytes: self.bytes,
             records: self.records,

@@ -9,6 +9,7 @@ use jackdaw_protocol::messages::{AlterMirrorRequest, StrBytes};
 
 /// The most topics, or properties, in one request.
 const MAX_ITEMS: usize = 100_000;
+const MAX_LEFT_GROUPS: usize = 1000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
@@ -55,6 +56,9 @@ impl Change {
         };
         if request.topics.len().max(request.properties.as_ref().map_or(0, Vec::len)) > MAX_ITEMS {
             return Err(MirrorError::Invalid(format!("a request can have {MAX_ITEMS} topics or properties: split it")));
+        }
+        if request.left_groups.len() > MAX_LEFT_GROUPS {
+            return Err(MirrorError::Invalid(format!("a promotion can leave {MAX_LEFT_GROUPS} groups: use patterns")));
         }
         if matches!(action, Action::Create | Action::Alter | Action::Delete) && !request.topics.is_empty() {
             return Err(MirrorError::Invalid(format!("{name} applies to the whole mirror: name no topics")));

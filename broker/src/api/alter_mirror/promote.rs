@@ -21,7 +21,7 @@ use crate::api::shared::group::wire;
 use crate::api::shared::response_budget::Room;
 use crate::broker::Broker;
 use crate::control_plane::call::call_controller;
-use crate::mirror::promotion::{Checked, NotReady, Promotion};
+use crate::mirror::promotion::{Checked, Conditions, NotReady, Promotion};
 use crate::mirror::report_request;
 
 /// For the check before the promotion, and again for the one after it.
@@ -48,7 +48,7 @@ impl Promote {
             return Err(Failure::with(ResponseError::InvalidRequest, message));
         }
         let selected: BTreeSet<&str> = request.topics.iter().map(|topic| topic.as_str()).collect();
-        let promotion = Promotion::new(ctx.broker.topics.image(), &request.name, &selected);
+        let promotion = Promotion::new(ctx.broker.topics.image(), &request.name, &selected, Conditions::of(request));
         let checked = request.clone().with_is_checked(true);
         let checked = checked.with_checked_partitions(promotion.partitions().try_into().unwrap_or(i32::MAX));
         let wrap = |validate_only| as_client(&checked.clone().with_validate_only(validate_only), ctx);
@@ -68,6 +68,7 @@ impl Promote {
         let checked = match checked.unwrap_or_else(|_| Err(timed_out())) {
             Ok(checked) => checked,
             Err(NotReady::Unknown(reason)) => return Err(Failure::with(NOT_READY, reason)),
+            Err(NotReady::Denied(reason)) => return Err(Failure::with(ResponseError::InvalidConfig, reason)),
             Err(NotReady::Topics(reasons)) => {
                 let mut response = with_errors(effect, NOT_READY, "nothing was changed, because of topic", reasons);
                 response.topics.iter_mut().for_each(|topic| topic.state = topic.previous_state.clone());
@@ -106,6 +107,10 @@ pub(super) async fn forward(
 
 /// Adds to the response of a promotion, and stores with its topics, that the source has moved or may have.
 async fn recheck(broker: &Arc<Broker>, checked: &Checked, response: AlterMirrorResponse) -> AlterMirrorResponse {
+    // Without these, the controller compares with the ends that it reads first.
+    if let Err(error) = report_request::send(broker, &checked.source_ends()).await {
+        tracing::warn!(error, "cannot store where the source ended at a promotion");
+    }
     let mut last_error = "it did not respond".to_owned();
     let retrying = async {
         loop {

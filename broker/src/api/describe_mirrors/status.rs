@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_protocol::messages::describe_mirrors_response::{DescribedMirror, DescribedMirrorTopic, SkippedResource};
+use jackdaw_protocol::messages::describe_mirrors_response::{
+    ActiveGroup, DescribedMirror, DescribedMirrorTopic, SkippedResource,
+};
 use jackdaw_protocol::messages::{DescribeMirrorsRequest, Request, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
 
@@ -13,6 +15,7 @@ use crate::api::shared::group::wire;
 use crate::broker::Broker;
 use crate::cluster::channel::Active;
 use crate::mirror::discovery::NO_SETTINGS;
+use crate::mirror::source::topic_name;
 use crate::mirror::status::MirrorStatus;
 
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,8 +35,9 @@ impl Gathered {
             return Gathered { copied: None, of_controller: relay(broker, request).await.unwrap_or_default() };
         }
         let topics = request.copy_offsets_of.iter().map(|topic| Arc::from(topic.as_str())).collect();
+        let left_groups = request.left_groups.iter().map(ToString::to_string).collect();
         let copied = match request.names.as_slice() {
-            [name] => broker.mirror_status.copy_offsets(name, topics).await,
+            [name] => broker.mirror_status.copy_offsets(name, topics, left_groups).await,
             _ => Err("a request for a copy of offsets must name one mirror".to_owned()),
         };
         Gathered { copied: Some(copied), ..Gathered::default() }
@@ -74,7 +78,7 @@ pub(super) fn add_warnings(topics: &mut [DescribedMirrorTopic], status: &MirrorS
     }
 }
 
-/// Adds the status, with the skipped topics and groups that the principal may describe.
+/// Adds the status, with the topics and groups that the principal may describe.
 pub(super) fn with_status(mirror: DescribedMirror, status: &MirrorStatus, ctx: &Context<'_>) -> DescribedMirror {
     let visible = |skipped: &BTreeMap<String, String>, kind| {
         let visible = skipped.iter().filter(|(name, _)| ctx.would_be_allowed(Operation::Describe, kind, name));
@@ -82,11 +86,22 @@ pub(super) fn with_status(mirror: DescribedMirror, status: &MirrorStatus, ctx: &
             .map(|(name, reason)| SkippedResource::default().with_name(wire(name)).with_reason(wire(reason)))
             .collect()
     };
+    let may_describe = |kind, name: &str| ctx.would_be_allowed(Operation::Describe, kind, name);
+    let active = status.active_groups.iter().flat_map(|groups| groups.iter());
+    let active = active.filter(|group| may_describe(ResourceType::Group, &group.name)).map(|group| {
+        let topics = group.topics.iter().filter(|topic| may_describe(ResourceType::Topic, topic));
+        ActiveGroup::default()
+            .with_name(wire(&group.name))
+            .with_has_source_members(group.has_source_members)
+            .with_has_local_members(group.has_local_members)
+            .with_topics(topics.map(|topic| topic_name(topic)).collect())
+    });
     let age = status.offsets_copied_at.map(|at| ctx.broker.clock.monotonic().saturating_sub(at));
     mirror
         .with_poll_error(status.poll_error.as_deref().map(wire))
         .with_skipped_topics(visible(&status.skipped_topics, ResourceType::Topic))
         .with_skipped_groups(visible(&status.skipped_groups, ResourceType::Group))
+        .with_active_groups(active.collect())
         .with_offsets_age_ms(age.map_or(-1, |age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX)))
         .with_offsets_error(status.offsets_error.as_deref().map(wire))
 }

@@ -48,7 +48,7 @@ pub(super) fn collect(scrape: &mut Scrape, broker: &Broker, hosted: &Registry) {
 fn collect_partitions(scrape: &mut Scrape, led: &[(Labels, Led)]) {
     let seconds = |ms: Option<i64>| ms.map(|ms| ms as f64 / 1000.0);
     scrape.gauge_rows("jackdaw_mirror_lag", "Offsets that were left to copy at the last contact", led, |it| {
-        it.progress.source_high_watermark.map(|end| end.saturating_sub(it.progress.end_offset).max(0))
+        it.progress.lag()
     });
     let help = "How far the partition is behind its source";
     scrape.gauge_rows("jackdaw_mirror_lag_seconds", help, led, |it| seconds(it.progress.lag_ms));

@@ -138,6 +138,12 @@ impl Fetcher {
         self.members.is_empty() && self.sent_at.is_none() && self.running.is_none() && self.queued.is_empty()
     }
 
+    /// Replaces its connections, which may lead to another broker than their address does by now.
+    pub(super) fn reconnect(&mut self, connect: impl Fn() -> SourceConnection) {
+        (self.connection, self.probe_connection) = (Arc::new(connect()), Arc::new(connect()));
+        self.session.restart();
+    }
+
     pub(super) fn has(&self, key: &Key) -> bool {
         self.members.contains_key(key)
     }

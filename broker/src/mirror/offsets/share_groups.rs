@@ -63,7 +63,7 @@ impl Copier<'_> {
             copies.push(self.store_share_group(group, round));
         }
         let results = join_all(copies).await;
-        for (group, (seen, Report { skipped, error })) in groups.iter().zip(results) {
+        for (group, (seen, Report { skipped, error, .. })) in groups.iter().zip(results) {
             if matches!(group.offsets, Err(ResponseError::GroupAuthorizationFailed)) && error.is_none() {
                 self.denied.insert(group.id.clone(), self.broker.clock.monotonic());
             }

@@ -96,6 +96,11 @@ impl SourceConnection {
         self.host == host && self.port == port
     }
 
+    /// Makes the next call resolve the address again. It may have led to another broker of the same cluster.
+    pub(crate) fn reconnect(&self) {
+        self.peer.disconnect();
+    }
+
     /// Sends a request that is valid in all of its usable versions, in the highest that the broker serves.
     pub(crate) async fn call<R: SourceRequest>(&self, request: &R) -> Result<R::Response, SourceError> {
         self.call_in(request, i16::MAX, REQUEST_TIMEOUT).await

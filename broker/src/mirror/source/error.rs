@@ -36,6 +36,15 @@ impl SourceError {
         ResponseError::try_from_code(code).map_or(Ok(()), |error| Err(SourceError::Rejected { api, error }))
     }
 
+    /// Whether another broker than the partition's leader has responded.
+    pub(crate) fn is_wrong_broker(&self) -> bool {
+        use ResponseError::{NotLeaderOrFollower, UnknownTopicId, UnknownTopicOrPartition};
+        matches!(
+            self,
+            SourceError::Rejected { error: NotLeaderOrFollower | UnknownTopicOrPartition | UnknownTopicId, .. }
+        )
+    }
+
     /// Among the errors of several brokers, the one with the highest rank is reported.
     pub(super) fn rank(&self) -> u8 {
         match self {

@@ -3,7 +3,7 @@
 //! ListGroups returns each group from its coordinator, so no FindCoordinator is needed. It lists the groups that the
 //! principal may describe; with Describe on the cluster it also lists the others, whose OffsetFetch is then denied.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
@@ -15,6 +15,7 @@ use jackdaw_protocol::messages::offset_fetch_request::{
 use jackdaw_protocol::messages::{
     DescribeShareGroupOffsetsRequest, GroupId, ListGroupsRequest, OffsetFetchRequest, ResponseError, StrBytes,
 };
+use jackdaw_protocol::placement::partition_for;
 
 use super::{REQUEST_TIMEOUT, SourceConnection, SourceError, topic_name};
 
@@ -25,6 +26,8 @@ const BATCH: usize = 128;
 /// The partitions that the requests in flight may name, unless one group has more.
 const MAX_NAMED_PARTITIONS: usize = 100_000;
 const SHARE_PROTOCOL: &str = "share";
+/// The states of a group without members.
+const IDLE_STATES: [&str; 2] = ["Empty", "Dead"];
 
 /// How a reading treats the offsets that open transactions hold.
 pub(crate) enum Stability {
@@ -32,15 +35,26 @@ pub(crate) enum Stability {
     Ignored,
     /// They are an error, in partitions where the group has committed before.
     Required,
-    /// They are an error in all partitions of these topics, which have these partition counts. The source reports a
-    /// group's first offset in a partition only to a request that names the partition.
-    RequiredIn(Vec<(Arc<str>, usize)>),
+    /// They are an error in all partitions of some topics. The source reports a group's first offset in a partition only to a
+    /// request that names the partition.
+    RequiredIn {
+        /// With their partition counts.
+        topics: Vec<(Arc<str>, usize)>,
+        /// Whether each partition of `__consumer_offsets` has an open transaction; empty if that is unknown. The groups of the
+        /// others are read as with `Required`.
+        is_open: Vec<bool>,
+    },
 }
 
 impl Stability {
+    /// Whether the request for this group names partitions.
+    fn names_partitions_of(&self, group: &str) -> bool {
+        matches!(self, Stability::RequiredIn { is_open, .. } if is_open.is_empty() || is_open[partition_for(group, is_open.len())])
+    }
+
     /// The topics of a request; `None` for all in which the group has offsets.
     fn topics<T>(&self, topic: impl Fn(&str, Vec<i32>) -> T) -> Option<Vec<T>> {
-        let Stability::RequiredIn(topics) = self else { return None };
+        let Stability::RequiredIn { topics, .. } = self else { return None };
         Some(topics.iter().map(|(name, count)| topic(name, (0..).take(*count).collect())).collect())
     }
 }
@@ -50,6 +64,8 @@ pub(crate) struct SourceGroup {
     pub(crate) id: Arc<str>,
     /// Whether it is a share group, whose offsets are start offsets. One that the source lacks is -1.
     pub(crate) is_share_group: bool,
+    /// Set only in a listing of groups.
+    pub(crate) has_members: bool,
     /// Its offsets in the wanted topics, or the first error among them.
     pub(crate) offsets: Result<Vec<SourceOffset>, ResponseError>,
 }
@@ -83,7 +99,8 @@ macro_rules! group {
                 }
             }
         }
-        SourceGroup { id: $id.as_str().into(), is_share_group: false, offsets: error.map_or(Ok(offsets), Err) }
+        let offsets = error.map_or(Ok(offsets), Err);
+        SourceGroup { id: $id.as_str().into(), is_share_group: false, has_members: false, offsets }
     }};
 }
 
@@ -113,14 +130,21 @@ impl SourceConnection {
     ) -> Result<Vec<SourceGroup>, SourceError> {
         let listed = self.call(&ListGroupsRequest::default()).await?;
         SourceError::check("ListGroups", listed.error_code)?;
-        let (mut share_ids, mut ids) = (Vec::new(), Vec::new());
+        let (mut share_ids, mut ids, mut active) = (Vec::new(), Vec::new(), HashSet::new());
         for group in listed.groups.into_iter().filter(|group| is_wanted(&group.group_id)) {
+            if !IDLE_STATES.contains(&group.group_state.as_str()) {
+                active.insert(group.group_id.to_string());
+            }
             if group.protocol_type.as_str() == SHARE_PROTOCOL { &mut share_ids } else { &mut ids }.push(group.group_id);
         }
-        let mut groups = self.offsets_of(&ids, topics, stability).await?;
+        let (named, others): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| stability.names_partitions_of(id));
+        let of_others = if matches!(stability, Stability::Ignored) { stability } else { &Stability::Required };
+        let mut groups = self.offsets_of(&named, topics, stability).await?;
+        groups.extend(self.offsets_of(&others, topics, of_others).await?);
         for ids in share_ids.chunks(BATCH) {
             groups.extend(self.share_groups(ids, topics).await);
         }
+        groups.iter_mut().for_each(|group| group.has_members = active.contains(&*group.id));
         Ok(groups)
     }
 
@@ -139,7 +163,7 @@ impl SourceConnection {
                 Err(SourceError::Unsupported { .. }) => Err(ResponseError::UnsupportedVersion),
                 Err(_) => Err(ResponseError::NetworkException),
             };
-            SourceGroup { id: id.as_str().into(), is_share_group: true, offsets }
+            SourceGroup { id: id.as_str().into(), is_share_group: true, has_members: false, offsets }
         };
         ids.iter().map(group).collect()
     }

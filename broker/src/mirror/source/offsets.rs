@@ -70,13 +70,18 @@ impl Source {
                     .topics
                     .push(ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions));
             }
-            calls.push(async move { connection.call(&request).await });
+            calls.push(async move { connection.call(&request).await.map(|response| (response, connection)) });
         }
-        for response in try_join_all(calls).await? {
+        for (response, connection) in try_join_all(calls).await? {
             for topic in response.topics {
                 let Some(ends) = ends.get_mut(topic.name.as_str()) else { continue };
                 for partition in topic.partitions {
-                    SourceError::check("ListOffsets", partition.error_code)?;
+                    if let Err(error) = SourceError::check("ListOffsets", partition.error_code) {
+                        if error.is_wrong_broker() {
+                            connection.reconnect();
+                        }
+                        return Err(error);
+                    }
                     if let Some(end) = usize::try_from(partition.partition_index).ok().and_then(|at| ends.get_mut(at)) {
                         *end = partition.offset;
                     }

@@ -85,7 +85,7 @@ fn promote_names_the_records_that_were_deleted_here_before_a_failback() {
     standby.wait_state("t", "stopped");
     requests::delete_records(&mut primary.client(), "t", 0, 4);
     primary.alter(&create_request(standby.address(), "t").with_failback(true));
-    let (_, errors) = run(&primary, "promote old --dry-run", 0);
+    let (_, errors) = run(&primary, "promote old --quiet 0s --dry-run", 0);
     assert!(errors.contains("only the source has offsets 0 to 3 of partition 0"), "{errors}");
 }
 

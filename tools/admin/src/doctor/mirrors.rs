@@ -14,7 +14,9 @@ const MAX_LAG_SECONDS: f64 = 300.0;
 pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
     let mut findings = Vec::new();
     for mirror in &facts.mirrors {
-        findings.extend([failed(mirror), source_moved(mirror), lost(mirror), paused(mirror)].into_iter().flatten());
+        findings.extend(
+            [failed(mirror), source_moved(mirror), split(mirror), lost(mirror), paused(mirror)].into_iter().flatten(),
+        );
         // An unreachable source explains the lag and the old offsets.
         match unreachable(mirror) {
             Some(finding) => findings.push(finding),
@@ -54,11 +56,24 @@ fn failed(mirror: &Mirror) -> Option<Finding> {
 
 fn source_moved(mirror: &Mirror) -> Option<Finding> {
     let (first, names) = topics(mirror, |topic| topic.is(MirrorState::Stopped) && topic.cause.is_some())?;
-    let summary = format!("was promoted while its source received records for {names}");
+    let summary = format!("has stopped, but its source received records for {names}");
     let finding = finding(mirror, Severity::Critical, "mirror-source-moved", &summary)
         .with_evidence(problem(first))
         .with_consequence("Those records are only in the source, so the consumers of this cluster do not see them.")
         .with_fix("Move the remaining producers, produce those records again here, and then delete the mirror.");
+    Some(finding)
+}
+
+fn split(mirror: &Mirror) -> Option<Finding> {
+    let groups = mirror.active_groups.iter().filter(|(_, it)| it.has_source_members && it.has_local_members);
+    let names = Vec::from_iter(groups.clone().map(|(name, _)| name.as_str()));
+    let (first, group) = groups.clone().next()?;
+    let summary = format!("has groups with members in both clusters: {}", pattern::some(&names));
+    let topics = pattern::some(&Vec::from_iter(group.topics.iter().map(String::as_str)));
+    let finding = finding(mirror, Severity::Warning, "mirror-group-in-both", &summary)
+        .with_evidence(format!("{first} has offsets in {topics}"))
+        .with_consequence("Each cluster assigns all partitions, so records are consumed twice.")
+        .with_fix("Stop the members in one cluster. If the two are separate applications, rename one group.");
     Some(finding)
 }
 

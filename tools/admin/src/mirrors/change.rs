@@ -55,6 +55,15 @@ pub struct Settings {
     pub failback: bool,
 }
 
+/// The use of the source that a promotion accepts.
+#[derive(Debug, Clone, Default)]
+pub struct Conditions {
+    /// For how long the source must have had no direct write.
+    pub quiet_ms: i64,
+    /// Patterns of the groups that stay at the source.
+    pub left_groups: Vec<String>,
+}
+
 /// One change of one mirror.
 pub struct Change<'a> {
     pub mirror: &'a str,
@@ -62,6 +71,7 @@ pub struct Change<'a> {
     /// Empty for the whole mirror.
     pub topics: Vec<String>,
     pub settings: Settings,
+    pub conditions: Conditions,
 }
 
 /// What a change does.
@@ -69,6 +79,8 @@ pub struct Change<'a> {
 pub struct Effect {
     /// Why the controller rejected the whole change.
     pub rejection: Option<ClientError>,
+    /// A problem of the whole mirror that does not prevent the change.
+    pub warning: Option<String>,
     pub source_cluster_id: String,
     pub topics: Vec<TopicEffect>,
 }
@@ -135,11 +147,14 @@ pub async fn send(client: &Client, change: &Change<'_>, validate_only: bool) -> 
         .with_topic_patterns(texts(&settings.topic_patterns))
         .with_group_patterns(texts(&settings.group_patterns))
         .with_throttle_bytes_per_second(settings.throttle.unwrap_or(-1))
-        .with_failback(settings.failback);
+        .with_failback(settings.failback)
+        .with_quiet_ms(change.conditions.quiet_ms)
+        .with_left_groups(change.conditions.left_groups.iter().map(|it| text(it)).collect());
     let response = client.controller().await?.send_within(&request, TIMEOUT).await?;
     let what = format!("mirror {}", change.mirror);
     let rejection = ClientError::check(what, response.error_code, response.error_message.as_deref()).err();
     let mut topics: Vec<TopicEffect> = response.topics.iter().map(TopicEffect::new).collect();
     topics.sort_by(|one, other| one.name.cmp(&other.name));
-    Ok(Effect { rejection, source_cluster_id: response.source_cluster_id.to_string(), topics })
+    let warning = optional(response.error_message.as_ref()).filter(|_| rejection.is_none());
+    Ok(Effect { rejection, warning, source_cluster_id: response.source_cluster_id.to_string(), topics })
 }

@@ -165,7 +165,10 @@ impl fmt::Display for Undecoded {
                 write!(f, "1 record could not be decoded or compared, so a match may be missing: {reason}")
             }
             Undecoded { count, reason } => {
-                write!(f, "{count} records could not be decoded or compared, so matches may be missing. The first one: {reason}")
+                write!(
+                    f,
+                    "{count} records could not be decoded or compared, so matches may be missing. The first one: {reason}"
+                )
             }
         }
     }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jackdaw_admin::mirrors::change::{self, Action, Change, Effect, Settings, TopicEffect};
+use jackdaw_admin::mirrors::change::{self, Action, Change, Conditions, Effect, Settings, TopicEffect};
 use jackdaw_admin::mirrors::{self, Mirror, MirrorTopic};
-use jackdaw_client::{Client, escape, human, pattern};
+use jackdaw_client::{Client, escape, pattern};
 use jackdaw_protocol::mirror_state::{Cause, MirrorState};
 use jackdaw_terminal::output::{self, CliError, Confirmation};
 use jackdaw_terminal::report::Report;
@@ -13,11 +13,9 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::losses::{self, Loss};
+use super::promote::promote;
 use super::{TopicsArgs, counted, find, seconds_cell, select};
 
-/// For how long the source must have received nothing before a promotion. A mirror that keeps up has no lag between two
-/// records of a running producer, so the lag alone does not show that the producers have stopped.
-const QUIET_TIME: Duration = Duration::from_millis(400);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How many topics with an error are printed.
 const MAX_ERRORS: usize = 20;
@@ -25,10 +23,10 @@ const MAX_ERRORS: usize = 20;
 /// A change as the command line gives it.
 pub(super) struct Order<'a> {
     /// Its topics may still be patterns.
-    change: Change<'a>,
+    pub(super) change: Change<'a>,
     confirmation: Confirmation,
     /// The limit of each wait.
-    timeout: Duration,
+    pub(super) timeout: Duration,
     /// For a failover, the other mirrors of the same source.
     others: Vec<Mirror>,
 }
@@ -36,7 +34,7 @@ pub(super) struct Order<'a> {
 impl<'a> Order<'a> {
     pub(super) fn new(action: Action, mirror: &'a str, settings: Settings, confirmation: Confirmation) -> Order<'a> {
         Order {
-            change: Change { mirror, action, topics: Vec::new(), settings },
+            change: Change { mirror, action, topics: Vec::new(), settings, conditions: Conditions::default() },
             confirmation,
             timeout: Duration::ZERO,
             others: Vec::new(),
@@ -45,13 +43,19 @@ impl<'a> Order<'a> {
 
     pub(super) fn for_topics(action: Action, target: &'a TopicsArgs, timeout_ms: i64) -> Order<'a> {
         let (mirror, topics) = (target.selection.name.as_str(), target.selection.topics.clone());
-        let change = Change { mirror, action, topics, settings: Settings::default() };
+        let change =
+            Change { mirror, action, topics, settings: Settings::default(), conditions: Conditions::default() };
         Order {
             change,
             confirmation: target.confirmation,
             timeout: Duration::from_millis(timeout_ms.unsigned_abs()),
             others: Vec::new(),
         }
+    }
+
+    pub(super) fn on(mut self, conditions: Conditions) -> Order<'a> {
+        self.change.conditions = conditions;
+        self
     }
 
     /// Whether to ask first. Only a change that can be undone needs no `--yes` in a script.
@@ -64,7 +68,7 @@ impl<'a> Order<'a> {
     }
 
     /// The mirror's topics that the change is for.
-    fn topics<'m>(&self, mirror: &'m Mirror) -> Vec<&'m MirrorTopic> {
+    pub(super) fn topics<'m>(&self, mirror: &'m Mirror) -> Vec<&'m MirrorTopic> {
         match self.change.topics.is_empty() {
             true => mirror.topics.iter().collect(),
             false => self.change.topics.iter().filter_map(|name| mirror.topic(name)).collect(),
@@ -205,57 +209,6 @@ async fn plan_rewind(client: &Client, order: &Order<'_>, mirror: &mut Mirror) ->
     }
 }
 
-/// Sends a promotion once the source is quiet, and retries while something is left to copy. Keeps `mirror` up to date.
-async fn promote(
-    client: &Client,
-    order: &Order<'_>,
-    mirror: &mut Mirror,
-    validate_only: bool,
-) -> Result<Effect, CliError> {
-    let (deadline, mut is_announced) = (Instant::now() + order.timeout, false);
-    *mirror = find(client, order.change.mirror).await?;
-    loop {
-        tokio::time::sleep(QUIET_TIME).await;
-        let earlier = std::mem::replace(mirror, find(client, order.change.mirror).await?);
-        let growing = growing(&earlier, &order.topics(mirror));
-        let is_late = Instant::now() >= deadline;
-        let obstacle = if growing.is_empty() {
-            let mut effect = change::send(client, &order.change, true).await?;
-            if effect.rejection.is_none() {
-                // The check has found the groups that are skipped, which a stopped mirror no longer lists.
-                *mirror = find(client, order.change.mirror).await?;
-                if !validate_only {
-                    effect = change::send(client, &order.change, false).await?;
-                }
-            }
-            if !effect.is_retriable() || is_late {
-                return Ok(effect);
-            }
-            topic_errors(&effect).into_iter().next().unwrap_or_else(|| "the mirror has not caught up".to_owned())
-        } else {
-            let obstacle = format!("the source still receives records in {}", pattern::some(&growing));
-            if is_late {
-                return Err(CliError::Failed(format!("{obstacle}: stop its producers first; nothing was promoted")));
-            }
-            obstacle
-        };
-        if !std::mem::replace(&mut is_announced, true) {
-            let limit = human::duration(order.timeout.as_millis() as i64);
-            output::complain(&output::visible(&format!("waiting for up to {limit}: {obstacle}")));
-        }
-    }
-}
-
-/// The topics whose end at the source has advanced since `earlier`.
-fn growing<'a>(earlier: &Mirror, topics: &[&'a MirrorTopic]) -> Vec<&'a str> {
-    let has_grown = |topic: &MirrorTopic| {
-        let before = earlier.topic(&topic.name).into_iter().flat_map(|topic| &topic.partitions);
-        let before: BTreeMap<i32, i64> = before.filter_map(|it| Some((it.partition, it.source_end_offset?))).collect();
-        topic.partitions.iter().any(|it| before.get(&it.partition).is_some_and(|end| it.source_end_offset > Some(*end)))
-    };
-    topics.iter().copied().filter(|topic| has_grown(topic)).map(|topic| topic.name.as_str()).collect()
-}
-
 /// Waits until the leaders have stopped or rewound the topics, and puts the resulting states into `effect`.
 async fn complete(
     client: &Client,
@@ -292,7 +245,7 @@ async fn complete(
 }
 
 /// A line for each of the first topics that the change leaves out.
-fn topic_errors(effect: &Effect) -> Vec<String> {
+pub(super) fn topic_errors(effect: &Effect) -> Vec<String> {
     let line = |topic: &TopicEffect| Some(format!("topic {}: {}", topic.name, topic.error.as_ref()?));
     let mut lines: Vec<String> = effect.topics.iter().filter_map(line).collect();
     if let Some(more) = lines.len().checked_sub(MAX_ERRORS).filter(|more| *more > 0) {
@@ -324,6 +277,7 @@ fn show(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &Report) ->
         }
         row
     };
+    effect.warning.iter().for_each(|warning| output::complain(&output::visible(warning)));
     let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (warning, topic) in effect.topics.iter().filter_map(|it| Some((it.warning.as_deref()?, it.name.as_str()))) {
         warned.entry(warning).or_default().push(topic);
@@ -331,8 +285,8 @@ fn show(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &Report) ->
     for (warning, topics) in warned {
         output::complain(&output::visible(&format!("{}: {warning}", pattern::some(&topics))));
     }
-    if matches!(action, Action::Promote | Action::Failover) && !mirror.skipped_groups.is_empty() {
-        let groups: Vec<&str> = mirror.skipped_groups.keys().map(String::as_str).collect();
+    let groups: Vec<&str> = mirror.skipped_groups().map(|(name, _)| name.as_str()).collect();
+    if matches!(action, Action::Promote | Action::Failover) && !groups.is_empty() {
         let (groups, name) = (pattern::some(&groups), &mirror.name);
         let warning =
             format!("the offsets of these groups are not copied: {groups}; see `jackdaw mirror describe {name}`");

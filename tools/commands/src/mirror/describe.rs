@@ -4,13 +4,14 @@ use indicatif::HumanBytes;
 use jackdaw_admin::mirrors::condition::Condition;
 use jackdaw_admin::mirrors::{self, Mirror, MirrorTopic, Progress};
 use jackdaw_admin::survey::Unknown;
-use jackdaw_client::Client;
+use jackdaw_client::{Client, pattern};
 use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
 
 use super::{Selection, cell, missing, seconds_cell, select};
 
-/// How many skipped topics or groups are printed without `--json`.
+/// How many skipped topics, or groups, are printed without `--json`.
 const MAX_SKIPPED: usize = 20;
+const RECENT_MS: i64 = 60_000;
 const PROGRESS: [&str; 3] = ["LAG", "LAG-SECONDS", "LAST-CONTACT-SECONDS"];
 
 pub(super) async fn list(client: &Client, output: OutputArgs) -> Result<(), CliError> {
@@ -42,6 +43,7 @@ pub(super) async fn describe(
     } else {
         print_settings(&mirror)?;
         print_problems(&mirror)?;
+        print_clients(&mirror)?;
         if by_partition { print_partitions(&mirror) } else { print_topics(&mirror) }?;
     }
     report_unknown(&found.unknown)
@@ -89,7 +91,9 @@ fn print_problems(mirror: &Mirror) -> Result<(), CliError> {
             output::field("problem   ", what)?;
         }
     }
-    for (kind, skipped) in [("topic", &mirror.skipped_topics), ("group", &mirror.skipped_groups)] {
+    for (kind, skipped) in
+        [("topic", Vec::from_iter(&mirror.skipped_topics)), ("group", Vec::from_iter(mirror.skipped_groups()))]
+    {
         for (name, reason) in skipped.iter().take(MAX_SKIPPED) {
             output::field("skipped   ", format!("{kind} {name}: {reason}"))?;
         }
@@ -98,6 +102,26 @@ fn print_problems(mirror: &Mirror) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// The topics that clients have recently written at the source, and where the running groups are.
+fn print_clients(mirror: &Mirror) -> Result<(), CliError> {
+    let written = mirror.topics.iter().filter(|topic| topic.last_write_ms().is_some_and(|ms| ms < RECENT_MS));
+    let written = Vec::from_iter(written.map(|topic| topic.name.as_str()));
+    if !written.is_empty() {
+        output::field("written   ", format!("{}: at the source, in the last minute", pattern::some(&written)))?;
+    }
+    let groups =
+        mirror.active_groups.iter().filter(|(_, it)| it.topics.iter().any(|name| mirror.topic(name).is_some()));
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_by_key(|(_, it)| (!it.has_source_members, !it.has_local_members));
+    for (name, group) in groups.iter().take(MAX_SKIPPED) {
+        output::field("group     ", format!("{name}: {}", group.place()))?;
+    }
+    match groups.len().saturating_sub(MAX_SKIPPED) {
+        0 => Ok(()),
+        more => output::field("group     ", format!("{more} more; see --json")),
+    }
 }
 
 fn print_topics(mirror: &Mirror) -> Result<(), CliError> {

@@ -66,7 +66,7 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
             losses.push(Loss::of_partition("expired", &topic.name, it.partition, &text));
         }
     }
-    losses.extend(mirror.skipped_groups.iter().map(|(group, reason)| Loss {
+    losses.extend(mirror.skipped_groups().map(|(group, reason)| Loss {
         group: Some(group.clone()),
         ..Loss::new("group_skipped", format!("group {group}: {reason}"))
     }));

@@ -5,7 +5,7 @@ use uuid::Uuid;
 use super::error::TopicError;
 use super::lineage::{derive_id, epoch_above, is_epoch_too_close, share_history};
 use super::plan::{Draft, Outcome, Plan, Previous, enter_failed, store};
-use super::tiering;
+use super::{min_isr, tiering};
 use crate::config::{MemoryLimits, protection, remote, topic};
 use crate::metadata::catalog::{AddPartitions, Catalog, CreateTopic, Rules};
 use crate::metadata::image::{Configs, TopicImage};
@@ -113,7 +113,8 @@ impl Follower<'_> {
         records.iter().try_for_each(|record| catalog.apply(record)).map_err(rejected)?;
         // The source's retention is unknown then, and a shorter one would delete records after the promotion.
         let unlimited = ["retention.ms", "retention.bytes"].map(|name| (name.to_owned(), "-1".to_owned())).into();
-        let mut configs = self.configs(replaced.map_or(&unlimited, |old| &old.configs));
+        let mut configs = self
+            .configs(replaced.map_or(&unlimited, |old| &old.configs), self.replication_factor().unsigned_abs().into());
         if tiering::conflicts_with_compaction(&configs) {
             configs.remove(remote::ENABLE);
         }
@@ -232,7 +233,9 @@ impl Follower<'_> {
     }
 
     fn changed_configs(&self, local: &TopicImage) -> Result<Option<Record>, TopicError> {
-        let mut configs = self.configs(&local.configs);
+        // The topic may have fewer replicas than a new one, or more during a reassignment.
+        let replicas = local.partitions.iter().map(|it| it.replicas.len()).min().unwrap_or(0);
+        let mut configs = self.configs(&local.configs, replicas.min(self.replication_factor().unsigned_abs().into()));
         let has_conflict = tiering::conflicts_with_compaction(&configs);
         if has_conflict {
             tiering::keep_all_records(&mut configs);
@@ -255,13 +258,15 @@ impl Follower<'_> {
     }
 
     /// The source's settings, with the local ones of `current`.
-    fn configs(&self, current: &Configs) -> Configs {
+    fn configs(&self, current: &Configs, replicas: usize) -> Configs {
         let Some(source) = &self.source.configs else { return current.clone() };
         let copied = source.iter().filter(|(name, _)| !is_local_setting(name));
         let copied = copied.map(|(name, value)| (name.clone(), topic::stored(name, value)));
         let copied = copied.filter(|(name, value)| topic::validate(name, value).is_ok());
         let local = current.iter().filter(|(name, _)| is_local_setting(name));
-        copied.chain(local.map(|(name, value)| (name.clone(), value.clone()))).collect()
+        let mut configs = copied.chain(local.map(|(name, value)| (name.clone(), value.clone()))).collect();
+        min_isr::copy(self.draft.image(), &mut configs, source, replicas);
+        configs
     }
 
     fn partitions(&self) -> i32 {

@@ -47,6 +47,13 @@ pub enum Previous {
 }
 
 impl Plan {
+    /// The catalog as it is once the plan is committed.
+    pub fn applied_to(&self, catalog: &Catalog) -> Catalog {
+        let mut draft = Draft::on(catalog);
+        self.commands.iter().for_each(|records| draft.push(records.clone()));
+        draft.catalog
+    }
+
     /// The first topic that the decision cannot change, with the reason.
     pub fn first_error(&self) -> Option<(&str, &TopicError)> {
         self.outcomes.iter().find_map(|outcome| Some((outcome.topic.as_str(), outcome.result.as_ref().err()?)))

@@ -36,6 +36,8 @@ pub enum Event {
     CaughtUp(i64),
     /// The source has deleted this many offsets before they were copied, including those that are stored already.
     Lost(i64),
+    /// The source's high watermark after the stop. Any broker may report this, and the lowest one stays.
+    SourceEnd(i64),
     /// The source has received records since the topic was promoted. Any broker may report this, for any partition.
     SourceMoved {
         /// The details.
@@ -85,6 +87,11 @@ fn report_topic(topic: &TopicImage, before: &MirrorTopic, broker: i32, reports: 
         }
         let Some(index) = usize::try_from(report.partition).ok().filter(|index| *index < count) else { continue };
         let (partition, stored) = (&topic.partitions[index], &mut after.partitions[index]);
+        if let Event::SourceEnd(end) = report.event
+            && state.is_final()
+        {
+            stored.source_end = Some(stored.source_end.map_or(end, |known| known.min(end)));
+        }
         // The first failure raises the epochs of all partitions. Where the others diverged is still worth showing.
         let is_late_failure = state == Failed
             && matches!(report.event, Event::Failed { .. })

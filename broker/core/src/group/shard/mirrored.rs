@@ -129,6 +129,11 @@ impl Shard {
         failure.map_or(Ok(not_copied), Err)
     }
 
+    /// Whether a group of any kind has members.
+    pub fn has_members(&self, group: &str) -> bool {
+        self.groups.get(group).is_some_and(|present| !present.membership.is_empty())
+    }
+
     /// The copies that go when the source no longer has them. `since_ms` returns [`MirroredOffset::since_ms`] for the topics
     /// of one mirror. A group with members or local commits has moved here, and keeps its offsets.
     pub fn unused_copies(&self, group: &str, since_ms: &dyn Fn(&str) -> Option<i64>) -> Vec<TopicPartition> {

@@ -82,7 +82,7 @@ pub(super) fn switch(trial: &mut Trial, step: &Step) -> Outcome {
     // A promotion does not cover what a forgotten producer writes after its last check.
     let acknowledged = trial.ledger.owed(from).clone();
     let copied = within(BRIEFLY, clients::scan(&trial.clusters[to].bootstrap(), &TOPICS)).unwrap_or_default();
-    let verb = if step.action == Action::Promote { "promote" } else { "failover" };
+    let verb = if step.action == Action::Promote { "promote --quiet 0s" } else { "failover" };
     let output = trial.perform(
         to,
         step,
