@@ -26,6 +26,8 @@ use crate::coordinator::{Groups, Transactions};
 use crate::metrics::Metrics;
 use crate::metrics::requests::RequestMetrics;
 use crate::metrics::workers::WorkerLoad;
+use crate::mirror::holds::Holds;
+use crate::mirror::routes::MirrorRoutes;
 use crate::mirror::status::MirrorStatuses;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
 use crate::partition::DirHandle;
@@ -103,6 +105,8 @@ pub struct Broker {
     pub(crate) cluster_id: String,
     pub(crate) metadata_cache: MetadataCache,
     pub(crate) mirror_status: MirrorStatuses,
+    pub(crate) mirror_routes: MirrorRoutes,
+    pub(crate) mirror_holds: Holds,
     pub(crate) schemas: Arc<Schemas>,
     pub(crate) share_leader: ShareLeader,
     /// None if `remote.log.storage.url` is not set.

@@ -10,7 +10,8 @@
 //! - `tasks`: runs each mirror's `poller`, for the topics that `discovery` finds, and its copier of group `offsets`.
 //! - `promotion`: checks that nothing is left to copy, and that no client uses the source. `late_writes` watches it afterwards.
 //! - `state`, `replica` (layer 1): the mode of each partition, and its leader's operations on the log.
-//! - `status` (layer 2): what this node reports for each mirror.
+//! - `forwarding`: sends the writes of local producers to the source, along the copier's `routes`.
+//! - `status`, `holds` (layer 2): what this node reports for each mirror, and the groups that may not start here.
 //!
 //! # Copying records
 //!
@@ -54,11 +55,13 @@
 //! - A mirror accepts no local write, and acknowledges a local transaction marker without appending it.
 //! - Before the stop, no response lets a consumer conclude that the partition ends here, and ListOffsets returns no
 //!   local leader epoch.
-//! - The stop appends a control batch that clears the producer state, also on followers and in recovery
+//! - The stop appends a control batch that clears the state of the source's producers, also on followers and in recovery
 //!   (`storage/src/producers/reset.rs`).
 
 mod copier;
 pub(crate) mod discovery;
+pub(crate) mod forwarding;
+pub(crate) mod holds;
 mod late_writes;
 pub(crate) mod leaders;
 mod led;
@@ -68,6 +71,7 @@ pub(crate) mod promotion;
 pub(crate) mod replica;
 pub(crate) mod report_request;
 mod reports;
+pub(crate) mod routes;
 pub(crate) mod source;
 pub(crate) mod state;
 pub(crate) mod status;

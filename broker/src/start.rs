@@ -40,6 +40,8 @@ use crate::http::server::MetricsListener;
 use crate::metrics::Metrics;
 use crate::metrics::requests::RequestMetrics;
 use crate::metrics::workers::WorkerLoad;
+use crate::mirror::holds::Holds;
+use crate::mirror::routes::MirrorRoutes;
 use crate::mirror::status::MirrorStatuses;
 use crate::net::bind::{Bound, ListenError, Reserved, bind, reserve};
 use crate::net::{NoTls, Registry, RequestBudget, Tls};
@@ -330,6 +332,8 @@ impl Broker {
             worker_load: WorkerLoad::of(&tokio::runtime::Handle::current()),
             metadata_cache: MetadataCache::default(),
             mirror_status: MirrorStatuses::default(),
+            mirror_routes: MirrorRoutes::default(),
+            mirror_holds: Holds::default(),
             cleaner: Arc::new(
                 Cleaner::new(config.clone(), clock.clone(), dir_handles.clone()).with_topics(topics.clone()),
             ),

@@ -26,7 +26,8 @@ pub use batch::{
 };
 pub use builder::BatchBuilder;
 pub use compression::{Codec, CompressionError};
-pub use control::{ControlError, ControlRecord, ControlType, EndTransactionMarker, producer_reset};
+pub use control::{ControlError, ControlRecord, ControlType, EndTransactionMarker};
+pub use control::{FIRST_SEPARATE_PRODUCER_ID, ResetScope, producer_reset};
 pub use decode::{DecodeError, Decoded, DecodedIter, records};
 pub use record::{Record, RecordError, RecordHeader, RecordHeaders, RecordIter};
 pub use remains::{Remains, filler};

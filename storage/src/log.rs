@@ -85,7 +85,7 @@ use roll::PreparedSegmentFile;
 pub(crate) use roll::SealedFiles;
 use segments::Segments;
 use stored_offsets::StoredOffsets;
-pub use types::{Append, AppendOptions, Appended, Buffering, Gate, Slice, TimestampOffset};
+pub use types::{Append, AppendOptions, Appended, Buffering, Gate, Preview, Slice, TimestampOffset};
 
 /// The log of one partition. All methods may be called from any thread.
 pub struct Log {

@@ -15,7 +15,7 @@ use jackdaw_protocol::records::Header;
 use crate::error::AppendError;
 use crate::index::AbortedTxn;
 
-pub(crate) use reset::is_producer_reset;
+pub(crate) use reset::reset_scope;
 pub(crate) use rollback::{Rollback, Traces};
 pub(crate) use snapshot::{decode_snapshot, encode_snapshot, encode_snapshot_for_kafka};
 pub(crate) use types::{LastBatch, transaction_marker};

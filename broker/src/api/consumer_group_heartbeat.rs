@@ -10,7 +10,7 @@ use jackdaw_security::acl::{Operation, ResourceType};
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
-use super::shared::group::{ensure_open, error_fields, reply};
+use super::shared::group::{check_heartbeat_hold, ensure_open, error_fields, reply};
 use super::shared::misuse;
 use super::{Context, Handler, Reply};
 use crate::coordinator::Outcome;
@@ -24,7 +24,7 @@ impl Handler for ConsumerGroupHeartbeatRequest {
         if ctx.api_version < CLIENT_MEMBER_ID_SINCE && self.member_id.is_empty() && self.member_epoch == JOIN_EPOCH {
             self.member_id = StrBytes::from_string(Uuid::new_v4().to_string());
         }
-        match authorize(&self, ctx).and_then(|()| run(&self, ctx).map_err(|error| errors::group(&error))) {
+        match admit(&self, ctx).and_then(|()| run(&self, ctx).map_err(|error| errors::group(&error))) {
             Ok(outcome) => {
                 if self.member_epoch == JOIN_EPOCH && self.instance_id.is_none() {
                     misuse::joined(ctx.broker, &self.group_id);
@@ -41,11 +41,12 @@ impl Handler for ConsumerGroupHeartbeatRequest {
     }
 }
 
-fn authorize(request: &ConsumerGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<(), Failure> {
+fn admit(request: &ConsumerGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<(), Failure> {
     ctx.check(Operation::Read, ResourceType::Group, &request.group_id)?;
     ctx.check_heartbeat_feature(&GROUP_VERSION)?;
     let mut topics = request.subscribed_topic_names.iter().flatten();
-    topics.try_for_each(|topic| ctx.check(Operation::Describe, ResourceType::Topic, topic))
+    topics.try_for_each(|topic| ctx.check(Operation::Describe, ResourceType::Topic, topic))?;
+    check_heartbeat_hold(ctx.broker, &request.group_id, request.member_epoch)
 }
 
 fn run(

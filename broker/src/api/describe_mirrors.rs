@@ -31,7 +31,7 @@ impl Handler for DescribeMirrorsRequest {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
             return Reply::Now(rejected(denied));
         }
-        if !self.copy_offsets_of.is_empty()
+        if !(self.copy_offsets_of.is_empty() && self.delay_writes_of.is_empty())
             && let Err(denied) = ctx.check_cluster(Operation::ClusterAction)
         {
             return Reply::Now(rejected(denied));
@@ -89,6 +89,7 @@ fn mirror(name: &str, mirror: &Mirror) -> DescribedMirror {
         .with_group_patterns(texts(&mirror.group_patterns))
         .with_throttle_bytes_per_second(i64::try_from(mirror.throttle).unwrap_or(i64::MAX))
         .with_failback(mirror.failback)
+        .with_forward(mirror.forward)
 }
 
 fn topic(registry: &Registry, image: &TopicImage, state: &MirrorTopic, now_ms: i64) -> DescribedMirrorTopic {

@@ -4,22 +4,29 @@
 //! one and must come back with it (KIP-394). Version 5 adds static members (KIP-345), 7 the protocol type and a nullable
 //! protocol name in the answer, 8 the reason, 9 `skip_assignment` (KIP-814).
 
-use jackdaw_broker_core::group::Joined;
+use std::sync::Arc;
+use std::time::Duration;
+
 use jackdaw_broker_core::group::classic::Join;
+use jackdaw_broker_core::group::{GroupId, JoinRefused, Joined};
 use jackdaw_protocol::messages::join_group_response::JoinGroupResponseMember;
 use jackdaw_protocol::messages::{JoinGroupRequest, JoinGroupResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
 use uuid::Uuid;
 
 use super::errors;
-use super::shared::group::{ensure_open, owned, owned_bytes, owned_or_none, reply, wire, wire_or_null};
+use super::shared::group::{check_hold, ensure_open, owned, owned_bytes, owned_or_none, reply, wire, wire_or_null};
 use super::shared::misuse;
-use super::{Context, Handler, Reply};
+use super::{ConnectionInfo, Context, Handler, Reply};
+use crate::broker::Broker;
+use crate::coordinator::Outcome;
 
 const REBALANCE_TIMEOUT_SINCE: i16 = 1;
 const KNOWN_MEMBER_ID_SINCE: i16 = 4;
 const PROTOCOL_TYPE_SINCE: i16 = 7;
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
+/// A member that a mirror holds back is told to join again after this time.
+const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Handler for JoinGroupRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<JoinGroupResponse> {
@@ -45,18 +52,50 @@ impl Handler for JoinGroupRequest {
             requires_known_id: version >= KNOWN_MEMBER_ID_SINCE,
             can_skip_assignment: version >= SKIP_ASSIGNMENT_SINCE,
         };
-        let outcome = ctx.broker.groups.join(&ctx.connection.principal().name, &owned(&self.group_id), join);
-        if self.member_id.is_empty() && self.group_instance_id.is_none() {
-            misuse::joined(ctx.broker, &self.group_id);
+        let group = owned(&self.group_id);
+        if check_hold(ctx.broker, &group).is_ok() {
+            return reply(enter(ctx.broker, ctx.connection, &group, join), move |result| response(result, version));
         }
-        reply(outcome, move |answer| match answer {
-            Ok(joined) => response(joined, version),
-            Err(refusal) => refused(errors::group(&refusal.error).error, &refusal.member_id, version),
+        let (broker, connection) = (ctx.broker.clone(), ctx.connection.clone());
+        Reply::later(async move {
+            if tokio::time::timeout(HOLD_TIMEOUT, await_release(&broker, &group)).await.is_err() {
+                // sarama and franz-go would pass COORDINATOR_LOAD_IN_PROGRESS to the application.
+                return refused(ResponseError::UnknownMemberId, "", version);
+            }
+            response(enter(&broker, &connection, &group, join).wait().await, version)
         })
     }
 }
 
-fn response(joined: Joined, version: i16) -> JoinGroupResponse {
+async fn await_release(broker: &Broker, group: &str) {
+    loop {
+        let reading = broker.mirror_holds.next_reading();
+        if check_hold(broker, group).is_ok() {
+            return;
+        }
+        reading.await;
+    }
+}
+
+fn enter(
+    broker: &Arc<Broker>,
+    connection: &ConnectionInfo,
+    group: &GroupId,
+    join: Join,
+) -> Outcome<Result<Joined, JoinRefused>> {
+    let is_new = join.member_id.is_empty() && join.instance_id.is_none();
+    let outcome = broker.groups.join(&connection.principal().name, group, join);
+    if is_new {
+        misuse::joined(broker, group);
+    }
+    outcome
+}
+
+fn response(result: Result<Joined, JoinRefused>, version: i16) -> JoinGroupResponse {
+    let joined = match result {
+        Ok(joined) => joined,
+        Err(refusal) => return refused(errors::group(&refusal.error).error, &refusal.member_id, version),
+    };
     let member = |member: jackdaw_broker_core::group::JoinedMember| {
         JoinGroupResponseMember::default()
             .with_member_id(wire(&member.member_id))

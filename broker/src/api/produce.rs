@@ -35,6 +35,7 @@ use crate::clients::activity::Identity;
 use crate::clients::disk_waits::Access;
 use crate::clients::{monitor, racks};
 use crate::metrics::requests::{ErrorCounts, InFlight};
+use crate::mirror::forwarding;
 use crate::net::Outgoing;
 use crate::net::response_queue::ResponseQueue;
 use crate::partition::traffic::{Cause, Flow};
@@ -42,6 +43,7 @@ use crate::partition::{Acks, Partition, Records, Wakeups, validation};
 
 mod deferred;
 mod first_batch;
+mod forward;
 mod legacy;
 mod schemas;
 mod transactions;
@@ -60,8 +62,8 @@ pub(crate) const ADVERTISED_MIN: i16 = 0;
 /// The value of `acks` for acks=all.
 const ALL: i16 = -1;
 /// The minimum timeout with acks=1. Kafka ignores the timeout of such requests, so a client may send one that is too short for a
-/// leader handover or a diskless upload.
-const MIN_DISKLESS_TIMEOUT: Duration = Duration::from_secs(30);
+/// leader handover, a diskless upload or forwarding.
+const MIN_ACKS_1_TIMEOUT: Duration = Duration::from_secs(30);
 const STORAGE_ERROR_SINCE: i16 = 4;
 const ZSTD_SINCE: i16 = 7;
 const TOPIC_ID_SINCE: i16 = 13;
@@ -90,6 +92,14 @@ struct Item {
     outcome: usize,
     /// The batch's request has acks=all.
     awaits_sync: bool,
+    is_forwarded: bool,
+}
+
+/// What a batch needs before it is in the log.
+#[derive(Default)]
+struct Needs {
+    schema_validation: bool,
+    forwarding: bool,
 }
 
 /// The memory address of a partition, and the index of an item for it. Sorting these pairs gives the order of the appends.
@@ -126,9 +136,11 @@ pub(crate) struct ProduceRun {
     unopened: Vec<usize>,
     /// The items that could not be appended without waiting for the disk, sorted by partition like `order`.
     queued: Vec<AppendKey>,
+    /// The items that go to the source of a mirror, sorted likewise.
+    forwarded: Vec<AppendKey>,
     /// The items that still need validation against their topic's schema policy.
     unvalidated: Vec<usize>,
-    /// The connection's previous `ProduceRun`, while it waits for a disk, a transaction coordinator or schema validation.
+    /// The connection's previous `ProduceRun`, while it waits for a disk, a transaction coordinator, schema validation or a source.
     before: Option<Unfinished>,
     rejections: Rejections,
 }
@@ -192,14 +204,13 @@ impl ProduceRun {
                 let mut outcome = not_appended(data.index);
                 let header = data.records.as_ref().and_then(|records| Header::parse(records).ok());
                 let sequenced = header.map(|header| Sequenced::of(&header));
-                let mut has_schema_policy = false;
+                let mut needs = Needs::default();
                 let admitted = match &refused {
                     Some(failure) => Err(failure.clone()),
                     None => find(ctx, &topic.name, topic.id, data.index).and_then(|partition| {
                         partition.traffic().add(Flow::ProduceRequests, 1);
-                        let batch =
-                            admit(ctx, &partition, data.records, acks, &mut self.now_ms, &mut has_schema_policy)
-                                .inspect_err(|failure| count_error(&partition, failure.error.code()))?;
+                        let batch = admit(ctx, &partition, data.records, acks, &mut self.now_ms, &mut needs)
+                            .inspect_err(|failure| count_error(&partition, failure.error.code()))?;
                         Ok((batch, partition))
                     }),
                 };
@@ -216,13 +227,14 @@ impl ProduceRun {
                             let (item, version) = (self.items.len(), ctx.api_version);
                             self.transactions.push(InTransaction { item, transactional_id: id.clone(), version });
                         }
-                        if has_schema_policy {
+                        if needs.schema_validation {
                             self.unvalidated.push(self.items.len());
                         }
                         monitor::with(|monitor| monitor.produced(&partition, &batch, outcomes == 1, unanswered));
                         self.bytes += batch.bytes().len();
                         self.batches.push(batch);
-                        self.items.push(Item { partition, outcome: self.outcomes.len(), awaits_sync: acks == ALL });
+                        let (outcome, is_forwarded) = (self.outcomes.len(), needs.forwarding);
+                        self.items.push(Item { partition, outcome, awaits_sync: acks == ALL, is_forwarded });
                     }
                     Err(failure) => {
                         if let Some(batch) = sequenced {
@@ -288,7 +300,7 @@ impl ProduceRun {
             let now_ms = self.now_ms.take().filter(|_| self.items.len() < 2);
             self.append(broker, now_ms.unwrap_or_else(|| broker.clock.now_ms()));
         }
-        if !appends_now || !self.unopened.is_empty() || !self.queued.is_empty() {
+        if !appends_now || !self.unopened.is_empty() || !self.queued.is_empty() || !self.forwarded.is_empty() {
             self.finish_later(before, broker, connection, responses);
             return Ok(());
         }
@@ -332,7 +344,8 @@ impl ProduceRun {
                 if *last_offset < 0 {
                     count_error(&item.partition, self.outcomes[item.outcome].error_code);
                 } else if waits_for_isr(pending.acks, &item.partition)
-                    || (pending.acks == 1 && !item.partition.acknowledges_alone(last_offset + 1, *epoch))
+                    || (pending.acks == 1
+                        && (item.is_forwarded || !item.partition.acknowledges_alone(last_offset + 1, *epoch)))
                 {
                     waits_for_others = waits_for_others || item.partition.leads_others();
                     item.partition.add_wait(&mut acks, item.outcome - first, last_offset + 1, *epoch);
@@ -355,7 +368,7 @@ impl ProduceRun {
                 _ if !acks.is_empty() => {
                     let (own_topics, mut own_outcomes) = (own_topics.to_vec(), own_outcomes.to_vec());
                     let timeout = Duration::from_millis(u64::try_from(pending.timeout_ms).unwrap_or(0));
-                    let timeout = if pending.acks == ALL { timeout } else { timeout.max(MIN_DISKLESS_TIMEOUT) };
+                    let timeout = if pending.acks == ALL { timeout } else { timeout.max(MIN_ACKS_1_TIMEOUT) };
                     // Only a wait for replication can time out.
                     let deadline = waits_for_others.then(|| Box::pin(tokio::time::sleep(timeout)));
                     let (broker, connection) = (encoder.broker.clone(), encoder.connection.clone());
@@ -427,6 +440,9 @@ impl ProduceRun {
     /// Appends the items of one partition.
     fn append_together(&mut self, broker: &Broker, group: &[AppendKey], check: TxnCheck, now_ms: i64) {
         let Some(&(_, first)) = group.first() else { return };
+        if self.items[first].is_forwarded {
+            return self.forwarded.extend_from_slice(group);
+        }
         let mut results = std::mem::take(&mut self.results);
         let batches = self.batches_of(group);
         let records = self.records(group, &batches, check);
@@ -524,14 +540,19 @@ fn find(ctx: &Context<'_>, name: &str, id: uuid::Uuid, index: i32) -> Result<Arc
     topics.find(name, index).map_err(|error| errors::find(error).into())
 }
 
-/// The error for a write to a read-only partition of a mirror topic. It is retriable if the topic is about to become writable, or
-/// if the metadata image does not have the partition's latest state yet.
+/// Checks that a write to a read-only partition of a mirror topic can be forwarded. The error is retriable if the topic is about to
+/// become writable, or if the metadata image does not have the partition's latest state yet.
 #[cold]
-fn not_writable(ctx: &Context<'_>, partition: &Partition) -> Failure {
-    match read_only::check_writable(&ctx.broker.topics.image(), partition.topic_id()) {
+fn check_forwarded(ctx: &Context<'_>, partition: &Partition, records: Option<&Bytes>) -> Result<(), Failure> {
+    let image = ctx.broker.topics.image();
+    if image.mirrors.forwarded(partition.topic_id()).is_some() {
+        let header = records.filter(|records| !is_message_set(records)).and_then(|records| Header::parse(records).ok());
+        return header.map_or(Ok(()), |header| forwarding::check_batch(&image, partition, &header));
+    }
+    Err(match read_only::check_writable(&image, partition.topic_id()) {
         Err(error) if !error.is_stopping => errors::read_only(&error),
         _ => Failure::with(ResponseError::NotLeaderOrFollower, "the mirror topic is changing its state: retry"),
-    }
+    })
 }
 
 /// Validates one partition's records as Kafka does for clients: they must be exactly one batch in the current format.
@@ -541,13 +562,14 @@ fn admit(
     records: Option<Bytes>,
     acks: i16,
     now_ms: &mut Option<i64>,
-    has_schema_policy: &mut bool,
+    needs: &mut Needs,
 ) -> Result<Batch, Failure> {
     partition.check_leader(-1).map_err(|error| Failure::from(errors::not_served(&error)))?;
     if partition.mirror().is_read_only() {
-        return Err(not_writable(ctx, partition));
+        check_forwarded(ctx, partition, records.as_ref())?;
+        needs.forwarding = true;
     }
-    let needs_isr = waits_for_isr(acks, partition);
+    let needs_isr = waits_for_isr(acks, partition) || (needs.forwarding && acks == 1);
     partition.set_commits_after_sync(needs_isr);
     if needs_isr && !partition.has_min_isr() {
         let (wanted, in_sync) = partition.in_sync();
@@ -565,7 +587,7 @@ fn admit(
     if ctx.api_version < BATCHES_SINCE && is_message_set(&records) {
         // Discard the cached time, because other connections may append during the conversion.
         *now_ms = None;
-        *has_schema_policy = partition.with_config(|config| config.schema_policy().is_some());
+        needs.schema_validation = partition.with_config(|config| config.schema_policy().is_some());
         return legacy::admit(ctx, partition, &records);
     }
     let size = records.len();
@@ -592,7 +614,7 @@ fn admit(
     }
     let now = *now_ms.get_or_insert_with(|| ctx.broker.clock.now_ms());
     let taken = partition.with_config(|config| {
-        *has_schema_policy = config.schema_policy().is_some();
+        needs.schema_validation = config.schema_policy().is_some();
         if size > config.max_message_bytes {
             return Err(Failure::with(
                 ResponseError::MessageTooLarge,

@@ -27,7 +27,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use super::errors::{self, Failure};
-use super::shared::group::{ensure_open, owned, owned_or_none, reply, wire};
+use super::shared::group::{check_heartbeat_hold, ensure_open, owned, owned_or_none, reply, wire};
 use super::shared::misuse;
 use super::shared::response_budget::ResponseLimit;
 use super::{Context, Handler, Reply};
@@ -93,6 +93,7 @@ fn admit(request: &StreamsGroupHeartbeatRequest, ctx: &Context<'_>) -> Result<He
         }
         ensure_open(ctx).map_err(failure)?;
     }
+    check_heartbeat_hold(ctx.broker, &request.group_id, request.member_epoch)?;
     Ok(heartbeat)
 }
 

@@ -45,6 +45,7 @@ use uuid::Uuid;
 use super::discovery::read_settings;
 use super::led::{Key, Led, Task};
 use super::reports::{REPEAT_AFTER, Reports};
+use super::routes::Routes;
 use super::source::{Source, SourceError, SourceMetadata};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
@@ -145,6 +146,8 @@ pub(super) struct Copier {
     broker: Arc<Broker>,
     name: String,
     source: Result<Arc<Source>, SourceError>,
+    /// None without a source.
+    routes: Option<Arc<Routes>>,
     reports: Arc<Reports>,
     budget: Arc<Semaphore>,
     /// One permit, which bounds the memory of audits.
@@ -179,13 +182,15 @@ impl Copier {
         reports: Arc<Reports>,
         budget: Arc<Semaphore>,
     ) -> Copier {
+        let source = Source::of(name, mirror).map(Arc::new);
         Copier {
+            routes: source.clone().ok().map(|source| broker.mirror_routes.open(name, source)),
             review_at: broker.clock.monotonic() + REVIEW_EVERY,
             announcer: Announcer::new(broker.clone(), reports.clone()),
             deletions: Deletions::new(broker.clone()),
             broker,
             name: name.to_owned(),
-            source: Source::of(name, mirror).map(Arc::new),
+            source,
             reports,
             budget,
             audits: Arc::new(Semaphore::new(1)),
@@ -255,6 +260,8 @@ impl Copier {
                     fetcher.leave(key);
                 }
                 entry.led.partition.mirror().track(|tracker| tracker.set_error(None));
+                entry.led.partition.mirror().notify();
+                self.routes.iter().for_each(|routes| routes.set_leader(key, None));
             }
         }
         for (key, led) in new {
@@ -318,6 +325,7 @@ impl Copier {
     fn review(&mut self, now: Duration) {
         self.review_at = now + REVIEW_EVERY;
         self.fetchers.retain(|_, fetcher| !fetcher.is_unused() || now < fetcher.used_at + KEEP_UNUSED);
+        self.routes.iter().for_each(|routes| routes.close_idle(now));
         self.retry_rechecks();
         // A leader that has not learned of its successor keeps responding without an error.
         self.unrouted.extend(self.entries.keys());
@@ -377,6 +385,7 @@ impl Copier {
                     if is_epoch_too_close(entry.led.epoch, source_epoch) {
                         self.reports.send(&entry.led, Event::SourceEpoch(source_epoch));
                     }
+                    self.routes.iter().for_each(|routes| routes.set_leader(key, Some((place.0.clone(), place.1))));
                     entry.route = Some((place, source_epoch));
                     self.join(key);
                 }

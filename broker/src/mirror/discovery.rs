@@ -38,6 +38,8 @@ pub(super) const DELETION_SETTINGS: [&str; 6] = [
     "retention.ms",
 ];
 const NO_READ: &str = "the principal lacks the Read permission on this topic at the source";
+const NO_AUTHORIZER: &str = "this cluster has no authorizer, so each of its clients can write to the source as the \
+                             mirror's principal: set authorizer.class.name, and run `copy-acls`";
 /// The warning for a topic of [`Found::without_settings`].
 pub(crate) const NO_SETTINGS: &str = "its settings are not copied, and it is created with unlimited retention: the \
                                       principal lacks the DescribeConfigs permission on it at the source";
@@ -90,7 +92,15 @@ pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Res
     let source = Source::of(name, mirror)?;
     drop(turn);
     let found = Discovery::default().read(broker, &source, name, mirror).await?;
-    Ok(Found { warning: source.hidden_groups(mirror).await?, ..found })
+    let mut warnings = Vec::from_iter(source.hidden_groups(mirror).await?);
+    if mirror.forward {
+        let topics = Vec::from_iter(found.topics.iter().map(|topic| Arc::from(topic.name.as_str())));
+        source.check_forwarding(mirror, &topics).await?;
+        if broker.authorizer.is_none() && !mirror.properties.0.is_empty() {
+            warnings.push(NO_AUTHORIZER.to_owned());
+        }
+    }
+    Ok(Found { warning: (!warnings.is_empty()).then(|| warnings.join("; ")), ..found })
 }
 
 /// Checks the cost of keys, the keytab and the token URL. Only requests are checked, so a stored mirror continues on every node.

@@ -1,10 +1,12 @@
 //! Copies the offsets of a mirror's groups, once a second. Each broker copies those of the groups that it coordinates.
 //!
 //! `Shard::copy_offsets` decides which offsets replace local ones. The copies of one mirror run one at a time, so an
-//! older reading never overwrites a newer one. `share_groups` copies the start offsets of share groups, and `presence` finds their members.
+//! older reading never overwrites a newer one. `share_groups` copies the start offsets of share groups, `presence` finds
+//! their members, and `moving` lets them move between the clusters.
 
 mod deleted;
 mod holdback;
+mod moving;
 mod presence;
 mod share_groups;
 
@@ -158,7 +160,8 @@ impl Copier<'_> {
         let (image, started_at) = (broker.topics.image(), broker.clock.monotonic());
         let targets = targets(&image, name);
         let with_groups = image.mirrors.get(name).filter(|mirror| !mirror.group_patterns.is_empty());
-        let mirror = with_groups.filter(|_| !targets.is_empty());
+        let mirror = with_groups.filter(|it| !targets.is_empty() || (it.forward && it.state != MirrorState::Stopped));
+        broker.mirror_holds.expire(&image, started_at);
         if mirror.is_some() {
             create_offsets_topic(broker, &image).await;
         }
@@ -214,18 +217,30 @@ impl Copier<'_> {
             self.denied.clear();
         }
         self.denied.keys().for_each(|group| report.skip(group, DENIED));
+        let began_at = self.broker.clock.monotonic();
         let result = match self.read(image, mirror, targets, reading, &mut report).await {
-            Ok(groups) => {
-                report.active = self.active_groups(&groups);
+            Ok(mut groups) => {
                 let (now, mut missing) = (self.broker.clock.monotonic(), deleted::Copies::new());
-                if report.error.is_none() && (is_exact || self.pruned_at + PRUNE_INTERVAL <= now) {
+                let is_complete = report.error.is_none();
+                report.active = self.active_groups(&groups);
+                // With forwarding, a copy may be a local commit that has returned from the source.
+                if is_complete && !mirror.forward && (is_exact || self.pruned_at + PRUNE_INTERVAL <= now) {
                     (self.pruned_at, missing) = (now, self.missing_copies(&groups, mirror, targets));
                     missing.retain(|group, _| !reading.leaves_out(group));
                 }
                 if !is_exact {
                     self.release(&groups, targets, &mut report).await;
                 }
-                let stored = self.store(groups, mirror, targets, is_exact, &mut report).await;
+                let shares = Vec::from_iter(groups.extract_if(.., |group| group.is_share_group));
+                let is_moving = mirror.forward && !is_exact;
+                if is_moving {
+                    self.give_way(&groups, &mut report).await;
+                }
+                let stored = self.store((&groups, &shares), mirror, targets, is_exact, &mut report).await;
+                if is_moving && is_complete && stored.is_ok() {
+                    self.publish_holds((image, mirror), &groups, targets, began_at).await;
+                    self.forward_commits(&groups, targets, &mut report).await;
+                }
                 stored.and(self.delete_copies(missing, targets, &mut report).await)
             }
             Err(error) => Err(error),
@@ -269,15 +284,16 @@ impl Copier<'_> {
                 && !self.denied.contains_key(group)
                 && !reading.leaves_out(group)
         };
-        let connections: Vec<_> = metadata.brokers.keys().filter_map(|id| self.source.broker(*id)).collect();
+        let connections =
+            Vec::from_iter(metadata.brokers.keys().filter_map(|id| Some((*id, self.source.broker(*id)?))));
         let mut calls = Vec::new();
-        for connection in &connections {
+        for (_, connection) in &connections {
             calls.push(connection.groups(&is_wanted, targets, &stability));
         }
         let mut groups = Vec::new();
-        for result in join_all(calls).await {
+        for (&(coordinator, _), result) in connections.iter().zip(join_all(calls).await) {
             match result {
-                Ok(listed) => groups.extend(listed),
+                Ok(listed) => groups.extend(listed.into_iter().map(|group| SourceGroup { coordinator, ..group })),
                 Err(error) => report.error = Some(error.to_string()),
             }
         }
@@ -295,7 +311,7 @@ impl Copier<'_> {
         let is_listed = |name: &str| groups.binary_search_by(|group| (*group.id).cmp(name)).is_ok();
         let unlisted = named_groups(mirror).filter(|name| is_wanted(name) && !is_listed(name));
         let unlisted: Vec<String> = unlisted.map(str::to_owned).collect();
-        if let Some(connection) = connections.first().filter(|_| !unlisted.is_empty() && report.error.is_none()) {
+        if let Some((_, connection)) = connections.first().filter(|_| !unlisted.is_empty() && report.error.is_none()) {
             groups.extend(connection.denied_groups(unlisted).await?);
         }
         Ok(groups)
@@ -322,17 +338,17 @@ impl Copier<'_> {
 
     async fn store(
         &mut self,
-        groups: Vec<SourceGroup>,
+        (groups, shares): (&[SourceGroup], &[SourceGroup]),
         mirror: &Mirror,
         targets: &Targets,
         is_exact: bool,
         report: &mut Report,
     ) -> Result<(), SourceError> {
-        let (valid, high_watermarks) = self.validate(&groups, targets).await?;
+        let (valid, high_watermarks) = self.validate([groups, shares], targets).await?;
         let (mut writes, now) = (Vec::new(), self.broker.clock.monotonic());
-        let (shares, groups): (Vec<_>, Vec<_>) = groups.into_iter().partition(|group| group.is_share_group);
         for SourceGroup { id, offsets, .. } in groups {
-            let offsets = match offsets {
+            let id = id.clone();
+            let offsets = match offsets.as_ref().map_err(|error| *error) {
                 Ok(offsets) => offsets,
                 // It was deleted after it was listed.
                 Err(ResponseError::GroupIdNotFound) => continue,
@@ -363,11 +379,12 @@ impl Copier<'_> {
                 let (topic, partition) = (&offset.topic, offset.partition);
                 let found = valid.get(topic).and_then(|it| Some((it, high_watermarks.get(&(it.id, partition))?)));
                 let Some((target, &high_watermark)) = found else {
-                    report.fail_partition(&id, &offset);
+                    report.fail_partition(&id, offset);
                     continue;
                 };
-                let commit = target.commit(&offset);
-                mirrored.push(MirroredOffset { commit, high_watermark, since_ms: target.since_ms });
+                let commit = target.commit(offset);
+                let (since_ms, is_forwarded) = (target.since_ms, mirror.forward);
+                mirrored.push(MirroredOffset { commit, high_watermark, since_ms, is_forwarded });
             }
             if !mirrored.is_empty() {
                 let (mut history, _) = self.histories.remove(&id).unwrap_or_default();
@@ -395,7 +412,7 @@ impl Copier<'_> {
         let (image, is_failback) = (&self.broker.topics.image(), mirror.failback);
         let round =
             share_groups::Round { image, targets: &valid, high_watermarks: &high_watermarks, is_exact, is_failback };
-        self.store_share_groups(&shares, &round, report).await;
+        self.store_share_groups(shares, &round, report).await;
         Ok(())
     }
 
@@ -404,11 +421,11 @@ impl Copier<'_> {
     /// Offsets name their topic, so this follows their reading: an offset of a recreated topic must not be stored.
     async fn validate(
         &self,
-        groups: &[SourceGroup],
+        groups: [&[SourceGroup]; 2],
         targets: &Targets,
     ) -> Result<(Targets, ByPartition<i64>), SourceError> {
         let (mut valid, mut partitions) = (Targets::new(), Assignment::new());
-        for offset in groups.iter().flat_map(|group| group.offsets.iter().flatten()) {
+        for offset in groups.into_iter().flatten().flat_map(|group| group.offsets.iter().flatten()) {
             if let Some(target) = targets.get(&offset.topic) {
                 valid.insert(offset.topic.clone(), *target);
                 partitions.entry(target.id).or_default().insert(offset.partition);

@@ -3,20 +3,21 @@
 //! A mirror cannot fence the source's producers, so the second check is what detects one that was still running. Both run
 //! on a broker, because they call other brokers.
 
+mod delay;
+mod lag;
 mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join, try_join_all};
-use jackdaw_broker_core::TopicPartition;
+use futures_util::future::try_join_all;
 use jackdaw_broker_core::config::topic::{stored, validate};
 use jackdaw_broker_core::controller::mirrors::{Event, Report, min_isr_warning};
 use jackdaw_broker_core::metadata::image::{Configs, Image, TopicImage};
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
-use jackdaw_protocol::messages::describe_mirrors_response::{DescribedMirror, DescribedMirrorPartition};
+use jackdaw_protocol::messages::describe_mirrors_response::DescribedMirror;
 use jackdaw_protocol::messages::{DescribeMirrorsRequest, StrBytes};
 use uuid::Uuid;
 
@@ -27,6 +28,7 @@ use crate::broker::Broker;
 use crate::cluster::channel::Channel;
 use crate::control_plane::call::call_here;
 use crate::replication::leader_offsets::{ByPartition, Leaders, led_here};
+use lag::{Goal, lagging};
 pub(crate) use usage::Conditions;
 
 /// The time that a broker of this cluster has to respond, which may include a copy of offsets.
@@ -35,6 +37,10 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a promotion waits for the copy to apply the source's latest deletions.
 const DELETIONS_TIMEOUT: Duration = Duration::from_secs(3);
 const DELETIONS_POLL: Duration = Duration::from_millis(100);
+
+/// The waits for records that the source has just received.
+const COPY_PAUSES: [Duration; 4] =
+    [Duration::from_millis(10), Duration::from_millis(40), Duration::from_millis(150), Duration::from_millis(400)];
 
 /// The most partitions that one warning lists.
 const MAX_LISTED: usize = 100;
@@ -96,8 +102,6 @@ impl Findings {
     }
 }
 
-type Progress<'a> = HashMap<TopicPartition, &'a DescribedMirrorPartition>;
-
 impl Promotion {
     /// Selects the named topics of a mirror, or all of them.
     pub(crate) fn new(image: Arc<Image>, name: &str, selected: &BTreeSet<&str>, conditions: Conditions) -> Promotion {
@@ -122,27 +126,43 @@ impl Promotion {
             return Ok(None);
         };
         let source = Source::of(&self.name, mirror)?;
-        let (read, copied) = join(self.read_source(broker, &source), self.reports(broker)).await;
-        let ((ends, Findings { mut incomplete, warnings }), reports) = (read?, copied?);
+        let (ends, Findings { incomplete, warnings }) = self.read_source(broker, &source).await?;
         if !self.topics.is_empty()
             && let Some(problem) = source.hidden_groups(mirror).await?
         {
             return Err(NotReady::Denied(problem));
         }
-        let (copied, unchecked) = progress(&reports);
-        for (name, ends) in &ends {
-            let mut lagging = (0..).zip(ends).filter_map(|(index, end)| {
-                lag(index, *end, copied.get(&TopicPartition::new(name.clone(), index)).copied())
-            });
-            if let Some(first) = lagging.next() {
-                let reason = match lagging.count() {
-                    0 => first,
-                    others => format!("{first}; {others} more partitions are incomplete"),
-                };
-                incomplete.insert(name.to_string(), reason);
-            } else if unchecked.contains(name) {
+        let goal = if mirror.forward { Goal::Passed } else { Goal::Reached };
+        self.check_copies(broker, &ends, goal, incomplete).await?;
+        if !mirror.group_patterns.is_empty() && !self.topics.is_empty() {
+            self.copy_offsets(broker).await?;
+        }
+        Ok(Some(Checked { source, promotion: self, ends, warnings }))
+    }
+
+    /// Checks the local logs against the source's `ends`, and that the topics are not in use there. `incomplete` has the
+    /// reasons that are known already.
+    async fn check_copies(
+        &self,
+        broker: &Arc<Broker>,
+        ends: &Ends,
+        goal: Goal,
+        mut incomplete: BTreeMap<String, String>,
+    ) -> Result<(), NotReady> {
+        let mut pauses = COPY_PAUSES.into_iter();
+        let (reports, lagging) = loop {
+            let reports = self.reports(broker).await?;
+            let lagging = lagging(ends, &reports, goal);
+            match pauses.next().filter(|_| !lagging.is_empty()) {
+                Some(pause) => tokio::time::sleep(pause).await,
+                None => break (reports, lagging),
+            }
+        };
+        incomplete.extend(lagging);
+        for topic in reports.iter().flat_map(|mirror| &mirror.topics) {
+            if topic.reason.as_deref() == Some(UNCHECKED) && ends.contains_key(topic.name.as_str()) {
                 let reason = "its keys are being compared with the source's, to check for missing tombstones";
-                incomplete.entry(name.to_string()).or_insert_with(|| reason.to_owned());
+                incomplete.entry(topic.name.to_string()).or_insert_with(|| reason.to_owned());
             }
         }
         for (name, reason) in
@@ -153,13 +173,7 @@ impl Promotion {
                 .and_modify(|earlier| *earlier += &format!("; {reason}"))
                 .or_insert(reason);
         }
-        if !incomplete.is_empty() {
-            return Err(NotReady::Topics(incomplete));
-        }
-        if !mirror.group_patterns.is_empty() && !self.topics.is_empty() {
-            self.copy_offsets(broker).await?;
-        }
-        Ok(Some(Checked { source, promotion: self, ends, warnings }))
+        if incomplete.is_empty() { Ok(()) } else { Err(NotReady::Topics(incomplete)) }
     }
 
     /// The high watermarks at the source, and the topics that are incomplete whatever was copied.
@@ -405,19 +419,6 @@ impl Checked {
     }
 }
 
-/// The partitions that their leaders report, and the topics that are [`UNCHECKED`].
-fn progress(reports: &[DescribedMirror]) -> (Progress<'_>, BTreeSet<Arc<str>>) {
-    let (mut progress, mut unchecked) = (Progress::new(), BTreeSet::new());
-    for topic in reports.iter().flat_map(|mirror| &mirror.topics) {
-        let name: Arc<str> = topic.name.as_str().into();
-        if topic.reason.as_deref() == Some(UNCHECKED) {
-            unchecked.insert(name.clone());
-        }
-        progress.extend(topic.partitions.iter().map(|it| (TopicPartition::new(name.clone(), it.index), it)));
-    }
-    (progress, unchecked)
-}
-
 /// Local retention begins with the promotion, so the source's latest settings must have arrived.
 fn compare_settings(topic: &str, local: &Configs, source: &Configs, findings: &mut Findings) {
     for name in DELETION_SETTINGS {
@@ -458,17 +459,4 @@ fn changed<'a>(
         };
         Some((topic, reason))
     })
-}
-
-/// Why a local partition is not a complete copy of one that ends at `end`.
-fn lag(index: i32, end: i64, local: Option<&DescribedMirrorPartition>) -> Option<String> {
-    let Some(local) = local else { return Some(format!("partition {index} has no leader")) };
-    let error = local.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
-    if local.end_offset != end {
-        Some(format!("partition {index} ends at offset {} here, and at {end} at the source{error}", local.end_offset))
-    } else {
-        // Logs that have diverged may end at the same offset. Only a fetch detects that.
-        let is_compared = local.source_high_watermark == end && local.error.is_none();
-        (!is_compared).then(|| format!("partition {index} has not been compared with the source yet{error}"))
-    }
 }

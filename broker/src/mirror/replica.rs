@@ -9,7 +9,7 @@ use jackdaw_broker_core::config::MirrorMode;
 use jackdaw_broker_core::metadata::image::TopicImage;
 use jackdaw_broker_core::metadata::mirrors::MirrorTopic;
 use jackdaw_broker_core::mirroring::progress::MirrorProgress;
-use jackdaw_protocol::records::{Batch, EndTransactionMarker, producer_reset};
+use jackdaw_protocol::records::{Batch, EndTransactionMarker, ResetScope, producer_reset};
 use jackdaw_storage::discard::Reason;
 use jackdaw_storage::{AppendError, Buffering, Log, Origin, StorageError, TxnCheck};
 use parking_lot::MutexGuard;
@@ -98,6 +98,7 @@ impl<'a> MirrorLeader<'a> {
             self.partition.sync_and_publish(end, bytes, if has_marker { UNKNOWN_BYTES } else { bytes });
         }
         drop(lock);
+        self.partition.mirror().notify();
         if log.needs_tending() {
             tend(&location);
         }
@@ -156,7 +157,7 @@ impl<'a> MirrorLeader<'a> {
 
     /// Aborts the open transactions and resets the producer state. Returns the offset that must be acknowledged before the
     /// topic becomes writable. The next leader repeats this if the controller has not learned of it; that is harmless.
-    pub(crate) fn stop(&self, now_ms: i64) -> Result<i64, MirrorError> {
+    pub(crate) fn stop(&self, scope: ResetScope, now_ms: i64) -> Result<i64, MirrorError> {
         let _lock = self.lock_in_mode(MirrorMode::Stopping)?;
         let location = self.partition.location();
         if location.log.log_end_offset() == 0 {
@@ -171,7 +172,7 @@ impl<'a> MirrorLeader<'a> {
         });
         let batches: Vec<Batch> = aborts
             .map(|abort| abort.to_batch(now_ms))
-            .chain([producer_reset(now_ms)])
+            .chain([producer_reset(scope, now_ms)])
             .map(|bytes| Batch::check(bytes).expect("the builder creates valid batches"))
             .collect();
         let mut results = Vec::with_capacity(batches.len());

@@ -51,7 +51,7 @@ use futures_util::future::{join, join_all};
 use futures_util::stream::FuturesUnordered;
 use jackdaw_broker_core::metadata::mirrors::Mirror;
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
-use jackdaw_protocol::messages::{MetadataRequest, StrBytes, TopicName};
+use jackdaw_protocol::messages::{GroupId, MetadataRequest, StrBytes, TopicName};
 use parking_lot::Mutex;
 
 use crate::peer::PeerConfig;
@@ -186,6 +186,11 @@ impl Source {
         self.brokers.lock().get(&id).cloned()
     }
 
+    /// [`Source::broker`] for all of them.
+    pub(crate) fn brokers(&self) -> Vec<Arc<SourceConnection>> {
+        self.brokers.lock().values().cloned().collect()
+    }
+
     /// A connection of the caller's own, as a Fetch that waits needs. The first call opens it.
     pub(crate) fn connect(&self, host: &str, port: u16) -> SourceConnection {
         SourceConnection::new(host.to_owned(), port, self.config.clone(), self.identity.clone())
@@ -253,4 +258,9 @@ async fn prompt_metadata(connection: &SourceConnection, request: &MetadataReques
 /// A topic's name as requests carry it.
 pub(crate) fn topic_name(name: &str) -> TopicName {
     TopicName(StrBytes::from_string(name.to_owned()))
+}
+
+/// A group's name as requests carry it.
+pub(crate) fn group_id(name: &str) -> GroupId {
+    GroupId(StrBytes::from_string(name.to_owned()))
 }

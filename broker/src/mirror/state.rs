@@ -6,6 +6,7 @@ use std::time::Duration;
 use jackdaw_broker_core::config::MirrorMode;
 use jackdaw_broker_core::mirroring::progress::Tracker;
 use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::Notify;
 
 /// The mirror mode and progress of one partition.
 pub(crate) struct MirrorState {
@@ -14,11 +15,13 @@ pub(crate) struct MirrorState {
     lock: Mutex<()>,
     /// Allocated once this broker leads the partition as a mirror. Never locked during IO.
     tracker: Mutex<Option<Box<Tracker>>>,
+    changed: Notify,
 }
 
 impl MirrorState {
     pub(crate) fn new(mode: MirrorMode) -> MirrorState {
-        MirrorState { mode: AtomicU8::new(mode as u8), lock: Mutex::new(()), tracker: Mutex::new(None) }
+        let (lock, tracker, changed) = Default::default();
+        MirrorState { mode: AtomicU8::new(mode as u8), lock, tracker, changed }
     }
 
     #[inline]
@@ -43,6 +46,21 @@ impl MirrorState {
         visit(self.tracker.lock().get_or_insert_default())
     }
 
+    /// Waits until `is_met`, which is checked again after each copy, forwarded write, leadership and change of the mode.
+    pub(super) async fn wait_until(&self, is_met: impl Fn() -> bool) {
+        loop {
+            let changed = self.changed.notified();
+            if is_met() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    pub(super) fn notify(&self) {
+        self.changed.notify_waiters();
+    }
+
     /// Waits for the operation in flight. The mode does not change while the guard is held.
     pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
         self.lock.lock()
@@ -54,6 +72,7 @@ impl MirrorState {
         if !self.is(mode) {
             let Some(_idle) = self.lock.try_lock_for(patience) else { return false };
             self.mode.store(mode as u8, Ordering::Release);
+            self.notify();
         }
         true
     }

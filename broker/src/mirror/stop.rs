@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::controller::mirrors::Event;
+use jackdaw_broker_core::metadata::record_versions;
+use jackdaw_protocol::records::ResetScope;
 
 use super::led::Led;
 use super::reports::{REPEAT_AFTER, Reports};
@@ -34,7 +36,9 @@ async fn try_stop(broker: &Broker, led: &Led, end: &mut Option<i64>) -> Result<(
     let offset = match *end {
         Some(offset) => offset,
         None => {
-            let appended = partition.on_disk_thread(|| led.leader().stop(broker.clock.now_ms())).await;
+            let has_forwarded = record_versions::of(&broker.topics.image()) >= record_versions::FORWARDS;
+            let scope = if has_forwarded { ResetScope::Ambiguous } else { ResetScope::All };
+            let appended = partition.on_disk_thread(|| led.leader().stop(scope, broker.clock.now_ms())).await;
             *end.insert(appended.map_err(|error| format!("cannot close the mirrored log: {error}"))?)
         }
     };

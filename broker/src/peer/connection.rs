@@ -156,8 +156,24 @@ impl Link {
 
     /// Like [`Link::call`], with encoding and guarded decoding.
     pub(crate) async fn request<R: Request>(&self, request: &R, version: i16) -> Result<R::Response, PeerError> {
-        let response = self.call(R::KEY, version, encode(request, version)?).await?;
-        decode::<R>(response, version).map_err(|reason| PeerError::Malformed { address: self.address.clone(), reason })
+        self.queue(request, version).await?.await
+    }
+
+    /// Like [`Link::request`], but returns once the request has its place in the order of the connection.
+    pub(crate) async fn queue<R: Request>(
+        &self,
+        request: &R,
+        version: i16,
+    ) -> Result<impl Future<Output = Result<R::Response, PeerError>> + use<'_, R>, PeerError> {
+        let body = encode(request, version)?;
+        let sending = self.sending.read().await;
+        let response = self.send(R::KEY, version, body).await?;
+        drop(sending);
+        Ok(async move {
+            let response = response.await.map_err(|_| self.close_reason())?;
+            decode::<R>(response, version)
+                .map_err(|reason| PeerError::Malformed { address: self.address.clone(), reason })
+        })
     }
 
     /// Closes the connection. Pending calls fail.

@@ -134,12 +134,40 @@ impl EndTransactionMarker {
     }
 }
 
+/// Once a cluster has had a mirror, it allocates only producer ids from a random base above this. Other clusters count from 0.
+pub const FIRST_SEPARATE_PRODUCER_ID: i64 = 1 << 44;
+
+/// The producers whose state a [`producer_reset`] clears.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ResetScope {
+    /// All of them.
+    All = 0,
+    /// Those below [`FIRST_SEPARATE_PRODUCER_ID`]. The others may retry a batch that was forwarded to the source.
+    Ambiguous = 1,
+}
+
+impl ResetScope {
+    /// The scope of a control record, if it is a reset.
+    #[must_use]
+    pub fn of(record: &Record<'_>) -> Option<ResetScope> {
+        let is_reset = ControlRecord::parse(record).ok()?.kind == Some(ControlType::ProducerReset);
+        let is_partial = record.value.and_then(<[u8]>::last) == Some(&(ResetScope::Ambiguous as u8));
+        is_reset.then_some(if is_partial { ResetScope::Ambiguous } else { ResetScope::All })
+    }
+
+    /// Whether the state of this producer is cleared.
+    #[must_use]
+    pub fn covers(self, producer_id: i64) -> bool {
+        self == ResetScope::All || producer_id < FIRST_SEPARATE_PRODUCER_ID
+    }
+}
+
 /// The control batch that ends the mirrored part of a log, and clears the log's producer state: two clusters assign the same
 /// producer ids. It has no producer id and takes one offset. Consumers skip it, as they do every control batch.
 #[must_use]
-pub fn producer_reset(timestamp_ms: i64) -> Bytes {
+pub fn producer_reset(scope: ResetScope, timestamp_ms: i64) -> Bytes {
     let mut batch = BatchBuilder::new(Codec::None).control(true);
-    // Some clients read every value as that of a transaction marker, so it has the same length.
-    batch.push(timestamp_ms, Some(&ControlType::ProducerReset.key()), Some(&[0; 6]), &[]);
+    // Some clients read every value as that of a transaction marker, so it has the same length and version.
+    batch.push(timestamp_ms, Some(&ControlType::ProducerReset.key()), Some(&[0, 0, 0, 0, 0, scope as u8]), &[]);
     batch.build()
 }

@@ -12,11 +12,11 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::{Batch, HEADER_LEN, Header, PATCHED_LEN, patched_head, stamp_log_append_time};
 
 use super::undo::Undo;
-use super::{Append, AppendOptions, Appended, Buffering, Log, Writer};
+use super::{Append, AppendOptions, Appended, Buffering, Gate, Log, Preview, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::error::{AppendError, StorageError};
 use crate::index::{AbortedTxn, IndexEntry};
-use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, is_producer_reset, transaction_marker};
+use crate::producers::{Admission, Marker, Origin, Ticket, TxnCheck, reset_scope, transaction_marker};
 use crate::segment::tail_buffer::BufferedBatch;
 use crate::times::newest_of;
 
@@ -87,11 +87,11 @@ impl Writer {
         self.sealed.len() > UNSYNCED_MAX
     }
 
-    /// Clears the state of all producers if this control batch is a producer reset.
+    /// Clears the state of producers if this control batch is a producer reset.
     #[cold]
     pub(super) fn stage_reset(&mut self, batch: &Batch) {
-        if is_producer_reset(batch.bytes()) {
-            for before in self.producers.reset() {
+        if let Some(scope) = reset_scope(batch.bytes()) {
+            for before in self.producers.reset(scope) {
                 self.scratch.undo.keep_producer(before);
             }
         }
@@ -132,6 +132,22 @@ impl Log {
     /// is bumped with every transaction.
     pub fn ticket(&self, batch: &Batch, is_first_of_epoch: bool, fresh: Ticket) -> Option<Ticket> {
         self.writer.lock().producers.ticket(&batch.header(), is_first_of_epoch, fresh)
+    }
+
+    /// What an append would find for a client's batch outside a transaction. Nothing is written.
+    ///
+    /// # Errors
+    /// The producer's epoch or sequence number is wrong, or `gate` rejects it.
+    pub fn preview(&self, batch: &Batch, gate: Gate<'_>) -> Result<Preview, AppendError> {
+        let (writer, header) = (self.writer.lock(), batch.header());
+        match writer.producers.admit(&header, None, Origin::Client, TxnCheck::None)? {
+            Admission::New => Ok(Preview::Next),
+            Admission::First => gate(&header, writer.producers.len(), false).map(|()| Preview::First),
+            Admission::Duplicate(it) => {
+                let config = self.config.load();
+                Ok(Preview::Duplicate(self.appended(it.first_offset(), it.last_offset, &config, it.timestamp, true)))
+            }
+        }
     }
 
     /// Appends under the append lock. On failure, returns the number of leading batches whose reported result stays valid, and

@@ -71,6 +71,17 @@ pub struct Appended {
     pub duplicate: bool,
 }
 
+/// How a batch relates to the earlier ones of its producer: see [`Log::preview`](super::Log::preview).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Preview {
+    /// The log does not know the producer.
+    First,
+    /// It follows the producer's last batch.
+    Next,
+    /// The log has it already.
+    Duplicate(Appended),
+}
+
 /// A record found by its timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimestampOffset {

@@ -8,7 +8,7 @@ use crate::disk::DataFile;
 use crate::epochs::Epochs;
 use crate::error::StorageError;
 use crate::index::{AbortedTxn, IndexEntry, OffsetIndex, TimeIndex, is_time_entry_due};
-use crate::producers::{Marker, Producers, is_producer_reset, transaction_marker};
+use crate::producers::{Marker, Producers, reset_scope, transaction_marker};
 use crate::times::{newest_known, newest_of};
 use crate::walk::{Step, WalkError, Walker, Want};
 
@@ -57,8 +57,10 @@ impl Replay {
         if header.producer_id() >= 0 {
             let marker = marker_of(step);
             self.aborted.extend(self.producers.apply(header, header.base_offset(), newest_known(header), marker));
-        } else if header.is_control() && is_producer_reset(step.bytes) {
-            self.producers.reset();
+        } else if header.is_control()
+            && let Some(scope) = reset_scope(step.bytes)
+        {
+            self.producers.reset(scope);
         }
     }
 }

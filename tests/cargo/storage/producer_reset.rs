@@ -1,6 +1,6 @@
 //! The batch that ends the mirrored part of a log clears the producer state, however that state is rebuilt.
 
-use jackdaw_protocol::records::{Batch, producer_reset};
+use jackdaw_protocol::records::{Batch, ResetScope, producer_reset};
 use jackdaw_storage::{Append, AppendOptions, Buffering, Log, LogConfig, Origin};
 
 use crate::support::*;
@@ -17,7 +17,7 @@ fn append_control(log: &Log, batch: &Batch) {
 }
 
 fn reset(log: &Log) {
-    append_control(log, &Batch::check(producer_reset(NOW)).unwrap());
+    append_control(log, &Batch::check(producer_reset(ResetScope::All, NOW)).unwrap());
 }
 
 fn producer_ids(log: &Log) -> Vec<i64> {

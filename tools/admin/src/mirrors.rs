@@ -41,6 +41,8 @@ pub struct Mirror {
     /// The limit of each broker, if there is one.
     pub throttle_bytes_per_second: Option<i64>,
     pub failback: bool,
+    /// Whether writes and commits are forwarded to the source.
+    pub forward: bool,
     /// Of the topics that are not stopped.
     #[serde(flatten)]
     pub progress: Progress,
@@ -151,6 +153,7 @@ impl Mirror {
             group_patterns: texts(&it.group_patterns),
             throttle_bytes_per_second: Some(it.throttle_bytes_per_second).filter(|rate| *rate > 0),
             failback: it.failback,
+            forward: it.forward,
             topics,
             ..Mirror::default()
         }

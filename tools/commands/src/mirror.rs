@@ -39,7 +39,8 @@ use source::SourceArgs;
 /// Copy topics and group offsets from another cluster, for a migration or a standby
 ///
 /// The brokers of this cluster fetch from the source, which is Apache Kafka 2.8 or later or Jackdaw, and store its
-/// batches unchanged at the same offsets. Mirror topics are read-only until promote or failover.
+/// batches unchanged at the same offsets. Mirror topics are read-only until promote or failover, unless
+/// the mirror forwards writes.
 #[derive(Debug, Args)]
 pub struct MirrorArgs {
     #[command(flatten)]
@@ -78,7 +79,7 @@ enum MirrorCommand {
         #[arg(long)]
         partitions: bool,
     },
-    /// Change a mirror's addresses, credentials, patterns or throttle
+    /// Change a mirror's addresses, credentials, patterns, throttle or forwarding
     ///
     /// New patterns replace the old ones, and a topic that no longer matches stays in the mirror. With --from, pass
     /// --from-config again: stored credentials are never sent to new addresses.
@@ -155,7 +156,8 @@ enum MirrorCommand {
 }
 
 /// The fields of [`SettingsArgs`].
-const SETTINGS: [&str; 6] = ["from", "from_config", "topics", "groups", "no_groups", "throttle"];
+const SETTINGS: [&str; 8] =
+    ["from", "from_config", "topics", "groups", "no_groups", "throttle", "forward", "no_forward"];
 
 #[derive(Debug, Args)]
 struct SettingsArgs {
@@ -177,6 +179,12 @@ struct SettingsArgs {
     /// Bytes per second that each broker may fetch, such as 50MiB; 0 for no limit
     #[arg(long, value_name = "RATE", value_parser = rate)]
     throttle: Option<i64>,
+    /// Forward writes and commits to the source until the promotion, so that clients can move at any time
+    #[arg(long)]
+    forward: bool,
+    /// Reject writes again, as a new mirror does
+    #[arg(long, conflicts_with = "forward")]
+    no_forward: bool,
 }
 
 /// A mirror, or some of its topics.
@@ -249,6 +257,7 @@ impl SettingsArgs {
             group_patterns: given(&self.groups).or(self.no_groups.then(Vec::new)),
             throttle: self.throttle,
             failback: false,
+            forward: (self.forward || self.no_forward).then_some(self.forward),
         })
     }
 }

@@ -286,6 +286,10 @@ impl ClassicGroup {
         self.members.len()
     }
 
+    pub(super) fn member_ids(&self) -> Vec<MemberId> {
+        self.members.keys().cloned().collect()
+    }
+
     /// Nobody is in it.
     pub(crate) fn is_empty(&self) -> bool {
         matches!(self.state, State::Empty)

@@ -17,6 +17,7 @@ mod usage;
 
 use std::any::Any;
 use std::fmt::Debug;
+use std::sync::Arc;
 
 pub(crate) use super::records::{GroupType, Part};
 pub(crate) use context::{Completion, Context, batch_size};
@@ -49,6 +50,8 @@ pub(crate) trait Protocol: Any + Debug + Send {
     fn state(&self) -> StateName;
 
     fn member_count(&self) -> usize;
+
+    fn member_ids(&self) -> Vec<Arc<str>>;
 
     /// The topics that the assignment depends on.
     fn topics(&self) -> &Topics;

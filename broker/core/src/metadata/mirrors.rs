@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 pub use jackdaw_protocol::mirror_state::{Cause, MirrorState};
 use jackdaw_protocol::pattern;
+pub use jackdaw_protocol::records::FIRST_SEPARATE_PRODUCER_ID;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -15,8 +16,6 @@ use super::footprint::Footprint;
 use super::names;
 use super::persistent_map::PersistentMap;
 
-/// Once a cluster has had a mirror, it allocates only producer ids from here on. Other clusters count from 0.
-pub const FIRST_SEPARATE_PRODUCER_ID: i64 = 1 << 44;
 /// Kafka's brokers write to this topic for tiered storage, but do not mark it as internal.
 const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
 
@@ -53,6 +52,9 @@ pub struct Mirror {
     pub throttle: u64,
     /// Whether local topics that share their history with a source topic become its mirror topics.
     pub failback: bool,
+    /// Whether writes and commits are forwarded to the source, and each group runs in one cluster at a time.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub forward: bool,
     /// Topics that were stopped and then deleted. Their names belong to this cluster now, so they are not copied again.
     pub released: BTreeSet<String>,
 }
@@ -145,6 +147,11 @@ impl Mirrors {
     /// The mirror state of the topic with that local id, if clients may not change the topic.
     pub fn read_only(&self, id: Uuid) -> Option<&MirrorTopic> {
         self.topic(id).filter(|topic| topic.state != MirrorState::Stopped)
+    }
+
+    /// The mirror state of the topic with that local id, if its mirror forwards writes until the topic is stopped.
+    pub fn forwarded(&self, id: Uuid) -> Option<&MirrorTopic> {
+        self.topic(id).filter(|topic| self.get(&topic.mirror).is_some_and(|mirror| mirror.forward))
     }
 
     /// Whether a partition may have records that a rewind is to truncate. They must not be tiered.

@@ -14,8 +14,10 @@ use crate::config::remote::BACKUP;
 /// client metrics. Generation 2 has no new metadata record, and supports the features of consumer, share and Streams groups.
 /// Generation 3 reads mirrors, and generation 4 tiered storage. Generation 5 has no new metadata record, and reports its
 /// logs for elections. Generation 6 reads backups, and tiers the topics of mirrors. Generation 7 has no new metadata record, and
-/// confirms a smaller ISR. Generation 8 reads soft deletions, and protects topics.
-pub const READS: u16 = 8;
+/// confirms a smaller ISR. Generation 8 reads soft deletions, and protects topics. Generation 9 forwards the writes of mirror topics.
+pub const READS: u16 = 9;
+/// A replica of an earlier generation would forget the forwarded producers when its mirror stops.
+pub const FORWARDS: u16 = 9;
 /// A node of an earlier generation lowers no group offsets after a mirror's rewind, and its snapshots omit the truncations.
 const KEEPS_REWINDS: u16 = 5;
 /// A leader of an earlier generation would rewind a mirror below its tiered records.
@@ -56,6 +58,7 @@ pub(super) fn of_command(image: &Image, records: &[Record]) -> u16 {
 fn generation(record: &Record) -> u16 {
     match record {
         Record::AccessChanged { .. } | Record::ClientMetricsChanged { .. } => 1,
+        Record::MirrorChanged { mirror: Some(mirror), .. } if mirror.forward => FORWARDS,
         Record::MirrorChanged { .. } | Record::MirrorTopicChanged { .. } => 3,
         Record::TopicCreated { configs, .. } | Record::TopicConfigsChanged { configs, .. }
             if protection::is_enabled(configs) =>

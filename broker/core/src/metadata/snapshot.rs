@@ -23,7 +23,7 @@ use super::{balancer, codec, deleted_topics, record_versions};
 
 /// The highest version that is read. A snapshot has the generation of the newest kind of record that was ever applied, so that an
 /// earlier release rejects it. Generations 2, 5 and 7 added none.
-const VERSION: u16 = 8;
+const VERSION: u16 = 9;
 
 /// Declares the snapshot with the fields of [`Image`] that it stores as they are, in their stored order.
 macro_rules! snapshot {

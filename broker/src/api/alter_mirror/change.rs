@@ -71,6 +71,7 @@ impl Change {
             group_patterns: texts(&request.group_patterns),
             throttle: u64::try_from(request.throttle_bytes_per_second).ok(),
             failback: request.failback,
+            forward: (request.forward >= 0).then_some(request.forward > 0),
         };
         Ok(Change {
             action,
@@ -97,7 +98,7 @@ impl Change {
                 let Definition { bootstrap_servers, properties, topic_patterns, failback, .. } = definition;
                 let is_needed =
                     bootstrap_servers.is_some() || properties.is_some() || topic_patterns.is_some() || *failback;
-                Ok(Some(mirrors::altered(image, name, definition)?).filter(|_| is_needed))
+                Ok(Some(mirrors::altered(image, name, definition)?).filter(|it| is_needed || it.forward))
             }
             Action::Rewind => {
                 // These are recreated, whether or not they still match the mirror's patterns.
@@ -112,7 +113,7 @@ impl Change {
                 let names = recreated.filter_map(|(id, _)| Some(image.topic_by_id(id)?.name.to_string()));
                 let topic_patterns: Vec<String> = names.collect();
                 let mirror = image.mirrors.get(name).filter(|_| !topic_patterns.is_empty());
-                Ok(mirror.map(|mirror| Mirror { topic_patterns, ..mirror.clone() }))
+                Ok(mirror.map(|mirror| Mirror { topic_patterns, forward: false, ..mirror.clone() }))
             }
             Action::Delete | Action::Pause | Action::Resume | Action::Promote | Action::Failover => Ok(None),
         }

@@ -64,7 +64,14 @@ impl Promote {
         }
         let timed_out =
             || NotReady::Unknown(format!("the source or a broker did not respond within {CHECK_TIMEOUT:?}"));
-        let checked = tokio::time::timeout(CHECK_TIMEOUT, promotion.check(&broker)).await;
+        let check = async {
+            let mut checked = promotion.check(&broker).await?;
+            if let Some(checked) = checked.as_mut().filter(|_| change.is_some()) {
+                checked.delay_writes(&broker).await?;
+            }
+            Ok(checked)
+        };
+        let checked = tokio::time::timeout(CHECK_TIMEOUT, check).await;
         let checked = match checked.unwrap_or_else(|_| Err(timed_out())) {
             Ok(checked) => checked,
             Err(NotReady::Unknown(reason)) => return Err(Failure::with(NOT_READY, reason)),

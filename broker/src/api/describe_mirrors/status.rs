@@ -15,6 +15,7 @@ use crate::api::shared::group::wire;
 use crate::broker::Broker;
 use crate::cluster::channel::Active;
 use crate::mirror::discovery::NO_SETTINGS;
+use crate::mirror::forwarding;
 use crate::mirror::source::topic_name;
 use crate::mirror::status::MirrorStatus;
 
@@ -31,6 +32,10 @@ pub(super) struct Gathered {
 
 impl Gathered {
     pub(super) async fn for_request(broker: &Broker, request: &DescribeMirrorsRequest) -> Gathered {
+        if !request.delay_writes_of.is_empty() {
+            forwarding::delay(broker, request.delay_writes_of.iter().map(|topic| topic.as_str())).await;
+            return Gathered::default();
+        }
         if request.copy_offsets_of.is_empty() {
             return Gathered { copied: None, of_controller: relay(broker, request).await.unwrap_or_default() };
         }

@@ -1,8 +1,8 @@
-//! Produce requests that cannot be appended immediately, because they wait for a slow disk, a transaction coordinator or schema
-//! validation.
+//! Produce requests that cannot be appended immediately, because they wait for a slow disk, a transaction coordinator, schema
+//! validation or the source of a mirror.
 //!
 //! Their `ProduceRun` is finished on its own task, and the connection's later requests are appended after it. While it waits for
-//! a disk or for schema validation, the connection handles no further request: that keeps the requests in order and bounds their
+//! anything but a coordinator, the connection handles no further request: that keeps the requests in order and bounds their
 //! memory.
 
 use std::pin::Pin;
@@ -29,7 +29,7 @@ use crate::spawn;
 pub(super) struct Unfinished {
     /// This channel closes once all records of these requests are appended.
     appended: oneshot::Receiver<()>,
-    /// These requests, or earlier ones of the connection, wait for a disk or for schema validation.
+    /// These requests, or earlier ones of the connection, wait for a disk, schema validation or a source.
     waits_for_disk: bool,
 }
 
@@ -40,7 +40,7 @@ impl Unfinished {
 }
 
 impl ProduceRun {
-    /// Whether earlier Produce requests wait for a disk or for schema validation. The connection must handle no request until
+    /// Whether earlier Produce requests wait for a disk, schema validation or a source. The connection must handle no request until
     /// [`ProduceRun::poll_disk`] is ready.
     pub(crate) fn waits_for_disk(&self) -> bool {
         self.before.as_ref().is_some_and(|before| before.waits_for_disk)
@@ -68,8 +68,10 @@ impl ProduceRun {
         self.rejections = run.rejections.for_next_run();
         let needs_validation = !run.unvalidated.is_empty();
         let needs_append = needs_validation || before.is_some();
-        let waits_for_disk =
-            needs_validation || !run.queued.is_empty() || before.as_ref().is_some_and(|before| before.waits_for_disk);
+        let waits_for_disk = needs_validation
+            || !run.queued.is_empty()
+            || !run.forwarded.is_empty()
+            || before.as_ref().is_some_and(|before| before.waits_for_disk);
         self.before = Some(Unfinished { appended, waits_for_disk });
         // If the connection waits for the append, the records are freed before its next request. So their bytes do not count in
         // the response queue, where they would block further requests until the followers have replicated them.
@@ -86,6 +88,9 @@ impl ProduceRun {
             }
             if needs_append {
                 run.append(&broker, broker.clock.now_ms());
+            }
+            if !run.forwarded.is_empty() {
+                Box::pin(run.forward(&broker, deferred_at)).await;
             }
             run.append_queued(&broker, client.as_deref(), deferred_at).await;
             run.begin_transactions(&broker).await;

@@ -8,6 +8,7 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_protocol::messages::{ResponseError, StrBytes};
 
 use crate::api::{Context, Reply};
+use crate::broker::Broker;
 use crate::control_plane::auto_create;
 use crate::coordinator::Outcome;
 use crate::errors::{self, Failure};
@@ -35,6 +36,17 @@ pub(crate) fn wire(text: &str) -> StrBytes {
 /// Text that may be missing, for an answer.
 pub(crate) fn wire_or_null(text: Option<&Arc<str>>) -> Option<StrBytes> {
     text.map(|text| wire(text))
+}
+
+/// Checks that a mirror does not hold back a member that joins `group`. The error is the reason.
+pub(crate) fn check_hold(broker: &Broker, group: &str) -> Result<(), String> {
+    broker.mirror_holds.check(&broker.topics.glance().image, &broker.groups, group, broker.clock.monotonic())
+}
+
+/// [`check_hold`] for a heartbeat, which joins with epoch 0. Clients retry this error without telling their application.
+pub(crate) fn check_heartbeat_hold(broker: &Broker, group: &str, member_epoch: i32) -> Result<(), Failure> {
+    let checked = if member_epoch == 0 { check_hold(broker, group) } else { Ok(()) };
+    checked.map_err(|reason| Failure::with(ResponseError::CoordinatorLoadInProgress, reason))
 }
 
 /// The coordinator's answer in the words of an API.

@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use jackdaw_protocol::guard;
 use jackdaw_protocol::messages::{
-    ApiVersionsRequest, DescribeConfigsRequest, DescribeShareGroupOffsetsRequest, FetchRequest, ListGroupsRequest,
-    ListOffsetsRequest, MetadataRequest, OffsetFetchRequest, Request,
+    ApiVersionsRequest, DescribeConfigsRequest, DescribeShareGroupOffsetsRequest, FetchRequest, HeartbeatRequest,
+    ListGroupsRequest, ListOffsetsRequest, MetadataRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest,
+    Request,
 };
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -53,6 +54,9 @@ source_requests! {
     ListGroupsRequest: 4..=5,
     DescribeConfigsRequest: 1..=4,
     DescribeShareGroupOffsetsRequest: 0..=0,
+    ProduceRequest: 8..=11,
+    OffsetCommitRequest: 7..=8,
+    HeartbeatRequest: 3..=4,
 }
 
 /// The cluster that all connections of a [`Source`](super::Source) must lead to.
@@ -120,22 +124,58 @@ impl SourceConnection {
         max_version: i16,
         timeout: Duration,
     ) -> Result<R::Response, SourceError> {
-        let throttled_until = *self.throttled_until.lock();
-        if let Some(until) = throttled_until {
-            tokio::time::sleep_until(until).await;
-            self.throttled_until.lock().take_if(|latest| *latest == until);
-        }
+        self.await_throttle().await;
         let call = async {
             let checked = self.checked().await?;
             let version = self.negotiate::<R>(&checked.versions, max_version)?;
             Ok(checked.link.request(request, version).await?)
         };
         let response = self.within(timeout, call).await?;
-        if let Ok(ms @ 1..) = u64::try_from(R::throttle_time_ms(&response)) {
+        self.note_throttle(R::throttle_time_ms(&response));
+        Ok(response)
+    }
+
+    /// Sends requests on one TCP connection, pipelined and in order, and adds their responses to `responses` until one is
+    /// missing. The caller must apply its own deadline.
+    ///
+    /// # Errors
+    /// No request was sent.
+    pub(crate) async fn call_all<R: SourceRequest>(
+        &self,
+        requests: &[R],
+        responses: &mut Vec<R::Response>,
+    ) -> Result<(), SourceError> {
+        self.await_throttle().await;
+        let checked = self.checked().await?;
+        let (version, mut queued) = (self.negotiate::<R>(&checked.versions, i16::MAX)?, Vec::new());
+        for request in requests {
+            match checked.link.queue(request, version).await {
+                Ok(response) => queued.push(response),
+                Err(error) if queued.is_empty() => return Err(error.into()),
+                Err(_) => break,
+            }
+        }
+        for response in queued {
+            let Ok(response) = response.await else { break };
+            self.note_throttle(R::throttle_time_ms(&response));
+            responses.push(response);
+        }
+        Ok(())
+    }
+
+    async fn await_throttle(&self) {
+        let throttled_until = *self.throttled_until.lock();
+        if let Some(until) = throttled_until {
+            tokio::time::sleep_until(until).await;
+            self.throttled_until.lock().take_if(|latest| *latest == until);
+        }
+    }
+
+    fn note_throttle(&self, throttle_ms: i32) {
+        if let Ok(ms @ 1..) = u64::try_from(throttle_ms) {
             let throttle = Duration::from_millis(ms).min(MAX_THROTTLE);
             *self.throttled_until.lock() = Some(tokio::time::sleep(throttle).deadline());
         }
-        Ok(response)
     }
 
     async fn within<T>(

@@ -66,6 +66,8 @@ pub(crate) struct SourceGroup {
     pub(crate) is_share_group: bool,
     /// Set only in a listing of groups.
     pub(crate) has_members: bool,
+    /// The node id of the broker that has listed it, or -1.
+    pub(crate) coordinator: i32,
     /// Its offsets in the wanted topics, or the first error among them.
     pub(crate) offsets: Result<Vec<SourceOffset>, ResponseError>,
 }
@@ -100,7 +102,7 @@ macro_rules! group {
             }
         }
         let offsets = error.map_or(Ok(offsets), Err);
-        SourceGroup { id: $id.as_str().into(), is_share_group: false, has_members: false, offsets }
+        SourceGroup { id: $id.as_str().into(), is_share_group: false, has_members: false, coordinator: -1, offsets }
     }};
 }
 
@@ -163,7 +165,7 @@ impl SourceConnection {
                 Err(SourceError::Unsupported { .. }) => Err(ResponseError::UnsupportedVersion),
                 Err(_) => Err(ResponseError::NetworkException),
             };
-            SourceGroup { id: id.as_str().into(), is_share_group: true, has_members: false, offsets }
+            SourceGroup { id: id.as_str().into(), is_share_group: true, has_members: false, coordinator: -1, offsets }
         };
         ids.iter().map(group).collect()
     }

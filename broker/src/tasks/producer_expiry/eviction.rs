@@ -88,7 +88,9 @@ fn scan(broker: &Broker, limit: usize, is_starting: bool) -> Scan {
 
 fn accepts_writes(broker: &Broker, log: &Log) -> bool {
     let partition = broker.topics.find(log.topic(), log.partition());
-    partition.is_ok_and(|partition| partition.check_leader(-1).is_ok() && !partition.mirror().is_read_only())
+    let is_forwarded = |id| broker.topics.glance().image.mirrors.forwarded(id).is_some();
+    partition
+        .is_ok_and(|it| it.check_leader(-1).is_ok() && (!it.mirror().is_read_only() || is_forwarded(it.topic_id())))
 }
 
 /// The result of [`enforce`], in producers.

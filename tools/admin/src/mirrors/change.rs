@@ -53,6 +53,7 @@ pub struct Settings {
     /// Bytes per second; 0 for no limit.
     pub throttle: Option<i64>,
     pub failback: bool,
+    pub forward: Option<bool>,
 }
 
 /// The use of the source that a promotion accepts.
@@ -148,6 +149,7 @@ pub async fn send(client: &Client, change: &Change<'_>, validate_only: bool) -> 
         .with_group_patterns(texts(&settings.group_patterns))
         .with_throttle_bytes_per_second(settings.throttle.unwrap_or(-1))
         .with_failback(settings.failback)
+        .with_forward(settings.forward.map_or(-1, i8::from))
         .with_quiet_ms(change.conditions.quiet_ms)
         .with_left_groups(change.conditions.left_groups.iter().map(|it| text(it)).collect());
     let response = client.controller().await?.send_within(&request, TIMEOUT).await?;

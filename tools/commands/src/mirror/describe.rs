@@ -67,6 +67,9 @@ fn print_settings(mirror: &Mirror) -> Result<(), CliError> {
         None => mirror.group_patterns.join(","),
     };
     output::field("groups    ", groups)?;
+    if mirror.forward && mirror.topics.iter().any(|topic| topic.state != "stopped") {
+        output::field("forward   ", "writes and commits go to the source")?;
+    }
     match mirror.throttle_bytes_per_second {
         Some(rate) => output::field("throttle  ", format!("{}/s for each broker", HumanBytes(rate.unsigned_abs()))),
         None => Ok(()),

@@ -35,11 +35,13 @@ pub struct Definition {
     pub throttle: Option<u64>,
     /// Turns [`Mirror::failback`] on.
     pub failback: bool,
+    /// See [`Mirror::forward`].
+    pub forward: Option<bool>,
 }
 
 impl Definition {
     fn applied_to(&self, mut mirror: Mirror) -> Result<Mirror, MirrorError> {
-        let Definition { bootstrap_servers, properties, topic_patterns, group_patterns, throttle, failback } =
+        let Definition { bootstrap_servers, properties, topic_patterns, group_patterns, throttle, failback, forward } =
             self.clone();
         if topic_patterns.is_some() {
             mirror.released.clear();
@@ -55,8 +57,16 @@ impl Definition {
             group_patterns: group_patterns.unwrap_or(mirror.group_patterns),
             throttle: throttle.unwrap_or(mirror.throttle),
             failback: failback || mirror.failback,
+            forward: forward.unwrap_or(mirror.forward),
             ..mirror
         };
+        if mirror.forward && mirror.throttle > 0 {
+            return Err(MirrorError::Invalid(format!(
+                "a forwarded write waits for its copy, which the throttle of {} bytes per second would delay: pass \
+                 --throttle 0, or --no-forward",
+                mirror.throttle
+            )));
+        }
         check_list("bootstrap server", &mirror.bootstrap_servers, 1)?;
         check_list("topic pattern", &mirror.topic_patterns, 1)?;
         check_list("group pattern", &mirror.group_patterns, 0)?;

@@ -94,6 +94,10 @@ impl Protocol for ConsumerGroup {
         self.members.len()
     }
 
+    fn member_ids(&self) -> Vec<Arc<str>> {
+        self.members.iter().map(|(id, _)| id.clone()).collect()
+    }
+
     fn topics(&self) -> &Topics {
         &self.topics
     }

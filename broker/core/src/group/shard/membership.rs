@@ -11,7 +11,7 @@ use crate::group::commit::{Commit, CommitApi};
 use crate::group::modern::{Protocol, Stored};
 use crate::group::offsets::Offsets;
 use crate::group::records::GroupType;
-use crate::group::{GroupError, Step};
+use crate::group::{GroupError, MemberId, Step};
 
 #[derive(Debug)]
 pub(super) enum Membership {
@@ -110,6 +110,13 @@ impl Membership {
         match self {
             Membership::Classic(classic) => classic.member_count(),
             Membership::Modern(modern) => modern.state.member_count(),
+        }
+    }
+
+    pub(super) fn member_ids(&self) -> Vec<MemberId> {
+        match self {
+            Membership::Classic(classic) => classic.member_ids(),
+            Membership::Modern(modern) => modern.state.member_ids(),
         }
     }
 

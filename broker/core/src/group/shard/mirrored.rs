@@ -2,7 +2,10 @@
 //!
 //! A copy follows the source in both directions, so a reset there arrives here too. An offset that a client committed here
 //! is replaced only when the source's offset changes and passes it. A copy is marked in its record. A new
-//! coordinator does not know the source's previous offset, so it keeps a local commit until it sees a change itself.
+//! coordinator does not know the source's previous offset, so it keeps a local commit until it sees a change itself, unless
+//! the mirror forwards commits (`forwarded`): a higher offset at the source is then the later one.
+
+mod forwarded;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,6 +28,8 @@ pub struct MirroredOffset {
     pub high_watermark: i64,
     /// The source's offset replaces a local commit from before this time, as a failback needs.
     pub since_ms: i64,
+    /// Whether local commits are copied to the source.
+    pub is_forwarded: bool,
 }
 
 /// What the previous copy of one group's offsets saw, by topic id and partition.
@@ -36,6 +41,12 @@ struct Seen {
     at_source: i64,
     /// The offset and commit time of the local value, if it follows the source's. Earlier releases marked no copies.
     copy: Option<(i64, i64)>,
+}
+
+impl Seen {
+    fn has_copied(&self, local: &OffsetValue) -> bool {
+        self.copy == Some((local.offset, local.commit_timestamp_ms))
+    }
 }
 
 /// Why an offset of the source was not copied.
@@ -82,7 +93,7 @@ impl Shard {
         }
         let present = self.groups.get(group);
         let (mut due, mut not_copied) = (Vec::new(), None);
-        for MirroredOffset { mut commit, high_watermark, since_ms } in offsets {
+        for MirroredOffset { mut commit, high_watermark, since_ms, is_forwarded } in offsets {
             let at_source = commit.offset;
             if at_source > high_watermark {
                 // The epoch is that of a record which is not here yet. Without one, consumers skip their validation.
@@ -92,7 +103,9 @@ impl Shard {
             let seen = history.0.get(&key).copied();
             if present.is_some_and(|it| !it.membership.is_empty() && it.membership.is_subscribed_to(&commit.topic)) {
                 history.0.entry(key).or_insert(Seen { at_source, copy: None });
-                not_copied.get_or_insert(NotCopied::HasMembers { topic: commit.topic });
+                if !is_forwarded {
+                    not_copied.get_or_insert(NotCopied::HasMembers { topic: commit.topic });
+                }
                 continue;
             }
             let local = present.and_then(|present| present.offsets.get(&commit.topic, commit.partition));
@@ -102,9 +115,10 @@ impl Shard {
                 commit = held_back(released(&commit), commit, local);
             }
             let offset = commit.offset;
+            let is_changed = seen.map_or(is_forwarded, |seen| seen.at_source != at_source);
             let copy = match local {
-                Some(local) if !is_copy && !may_replace(local, at_source, target, seen, since_ms) => {
-                    if local.offset != at_source {
+                Some(local) if !is_copy && !may_replace(local, (at_source, is_changed), target, seen, since_ms) => {
+                    if local.offset != at_source && !is_forwarded {
                         let (topic, partition, local) = (commit.topic, commit.partition, local.offset);
                         not_copied.get_or_insert(NotCopied::CommittedHere { topic, partition, local, at_source });
                     }
@@ -235,11 +249,17 @@ fn held_back(released: Option<CommitOffset>, commit: CommitOffset, local: &Offse
 }
 
 /// Whether `target`, the source's offset limited to the high watermark, replaces an offset that is not marked as a copy.
-fn may_replace(local: &OffsetValue, at_source: i64, target: i64, seen: Option<Seen>, since_ms: i64) -> bool {
+fn may_replace(
+    local: &OffsetValue,
+    (at_source, is_changed): (i64, bool),
+    target: i64,
+    seen: Option<Seen>,
+    since_ms: i64,
+) -> bool {
     local.commit_timestamp_ms < since_ms
         || local.offset == at_source && target == at_source
-        || seen.is_some_and(|seen| seen.at_source != at_source) && target >= local.offset
-        || seen.is_some_and(|seen| seen.copy == Some((local.offset, local.commit_timestamp_ms)))
+        || is_changed && target >= local.offset
+        || seen.is_some_and(|seen| seen.has_copied(local))
 }
 
 /// Whether the local value needs no new record. A copy is renewed, so that it does not expire soon after a failover.

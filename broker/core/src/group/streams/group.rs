@@ -390,6 +390,10 @@ impl Protocol for StreamsGroup {
         self.members.len()
     }
 
+    fn member_ids(&self) -> Vec<MemberId> {
+        self.members.iter().map(|(id, _)| id.clone()).collect()
+    }
+
     fn topics(&self) -> &Topics {
         &self.topics
     }

@@ -8,6 +8,7 @@ struct Copier {
     history: CopyHistory,
     high_watermark: i64,
     since_ms: i64,
+    is_forwarded: bool,
     not_copied: Option<NotCopied>,
     records: usize,
 }
@@ -15,14 +16,15 @@ struct Copier {
 impl Copier {
     fn new() -> Copier {
         let (world, history) = (World::new(), CopyHistory::default());
-        Copier { world, history, high_watermark: 1000, since_ms: 0, not_copied: None, records: 0 }
+        Copier { world, history, high_watermark: 1000, since_ms: 0, is_forwarded: false, not_copied: None, records: 0 }
     }
 
     /// Copies an offset of the source, and returns the local one.
     fn copy(&mut self, offset: i64) -> Option<i64> {
         self.world.now_ms += 1000;
         let commit = commit("g", "t", 0, offset).offsets.remove(0);
-        let offsets = vec![MirroredOffset { commit, high_watermark: self.high_watermark, since_ms: self.since_ms }];
+        let Copier { high_watermark, since_ms, is_forwarded, .. } = *self;
+        let offsets = vec![MirroredOffset { commit, high_watermark, since_ms, is_forwarded }];
         let history = &mut self.history;
         let (result, effects) = self.world.step(|shard, step| {
             shard.copy_offsets(&"g".into(), offsets, history, &|commit| Some(commit.clone()), step)
@@ -126,4 +128,19 @@ fn the_copy_of_an_idle_group_is_renewed_before_it_expires() {
     }
     copier.world.now_ms += 3 * DAY_MS;
     assert_eq!(copier.world.expire(), []);
+}
+
+#[test]
+fn with_forwarding_a_new_coordinator_takes_the_higher_offset_for_the_later_one() {
+    for (local, later) in [(20, 50), (80, 80)] {
+        let mut copier = Copier { is_forwarded: true, ..Copier::new() };
+        copier.world.commit("g", "t", 0, local);
+        let to_forward = |copier: &Copier| {
+            let id = commit("g", "t", 0, 0).offsets[0].topic_id;
+            copier.world.shard.offsets_to_forward("g", &|_| Some((id, 0)), &|_, _| Some(50), &copier.history).len()
+        };
+        assert_eq!(to_forward(&copier), 0, "the copy has not seen the source's offset yet");
+        assert_eq!((copier.copy(50), &copier.not_copied), (Some(later), &None));
+        assert_eq!(to_forward(&copier), usize::from(later == local));
+    }
 }
