@@ -3,8 +3,10 @@
 mod connection;
 mod failback;
 mod following;
+mod forwarding;
 mod gaps;
 mod guards;
+mod moving_groups;
 mod offsets;
 mod promotion;
 mod proxy;
@@ -18,3 +20,4 @@ mod streams;
 mod support;
 mod tiered;
 mod upgrade;
+mod usage;

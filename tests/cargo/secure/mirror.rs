@@ -168,6 +168,20 @@ fn a_denied_group_prevents_the_promotion_only_if_the_mirror_names_it() {
         let mirror = client.call(0, &DescribeMirrorsRequest::default()).mirrors.remove(0);
         mirror.offsets_error.is_none() && mirror.skipped_groups.iter().any(|group| group.name.as_str() == "denied")
     });
+    let is_rejected = |client: &mut Client, request: &AlterMirrorRequest, part: &str| {
+        client.call(0, request).error_message.is_some_and(|message| message.contains(part))
+    };
+    let acl = "kafka-acls.sh --add --allow-principal User:mirror --operation";
+    target.wait_for("the missing ACL", || is_rejected(client, &action("promote"), &format!("{acl} Describe --group")));
+
+    let forward = action("alter").with_forward(1);
+    assert!(is_rejected(client, &forward, &format!("{acl} Write --topic 't'")));
+    allow(admin, Operation::Write, ResourceType::Topic, "t");
+    allow(admin, Operation::Describe, ResourceType::Group, "denied");
+    assert!(is_rejected(client, &forward, &format!("{acl} Read --group 'denied'")));
+    allow(admin, Operation::Read, ResourceType::Group, "denied");
+    let warned = client.call(0, &forward);
+    assert!(warned.error_code == 0 && warned.error_message.unwrap().contains("no authorizer"));
     target.wait_for("the promotion", || client.call(0, &action("promote")).error_code == 0);
     let offsets = client.call(7, &OffsetFetchRequest::default().with_group_id(GroupId(text("app"))).with_topics(None));
     assert_eq!(offsets.topics[0].partitions[0].committed_offset, 1);

@@ -33,7 +33,7 @@ pub(super) fn source() -> Broker {
     source
 }
 
-fn commit(address: SocketAddr, group: &str, offset: i64, leader_epoch: i32) {
+pub(super) fn commit(address: SocketAddr, group: &str, offset: i64, leader_epoch: i32) {
     let client = &mut Client::connect(address);
     requests::coordinator(client, group);
     let partition = OffsetCommitRequestPartition::default()
@@ -71,7 +71,7 @@ fn commit_in_transaction(broker: &Broker, group: &str, offset: i64) -> EndTxnReq
 }
 
 /// The group's offset in `t-0` with its leader epoch, from whichever broker coordinates it.
-fn committed(target: &impl Destination, group: &str) -> Option<(i64, i32)> {
+pub(super) fn committed(target: &impl Destination, group: &str) -> Option<(i64, i32)> {
     let request = OffsetFetchRequest::default().with_group_id(GroupId(text(group))).with_topics(None);
     let partition =
         target.clients().into_iter().find_map(|mut client| client.call(7, &request).topics.pop()?.partitions.pop())?;
@@ -79,7 +79,7 @@ fn committed(target: &impl Destination, group: &str) -> Option<(i64, i32)> {
     Some((partition.committed_offset, partition.committed_leader_epoch))
 }
 
-fn wait_committed(target: &impl Destination, group: &str, offset: i64) {
+pub(super) fn wait_committed(target: &impl Destination, group: &str, offset: i64) {
     target.until(&format!("{group} to be at {offset}"), || committed(target, group).filter(|it| it.0 == offset));
 }
 

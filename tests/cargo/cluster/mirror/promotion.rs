@@ -16,7 +16,7 @@ use super::support::{Destination, create_request, options, request};
 use crate::numbered;
 
 /// Runs `jackdaw mirror`, checks its exit code, and returns its output and its errors.
-fn run(target: &Broker, arguments: &str, code: i32) -> (String, String) {
+pub(super) fn run(target: &Broker, arguments: &str, code: i32) -> (String, String) {
     let line = format!("mirror {arguments} -b {}", target.address());
     let output = Command::new(binary()).args(line.split(' ')).output().unwrap();
     assert_eq!(output.status.code(), Some(code), "{output:?}");

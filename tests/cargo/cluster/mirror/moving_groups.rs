@@ -1,0 +1,126 @@
+//! Groups that move between a source and a mirror that forwards.
+
+use jackdaw_protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use jackdaw_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use jackdaw_protocol::messages::{
+    ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, DeleteGroupsRequest, GroupId, HeartbeatRequest,
+    JoinGroupRequest, JoinGroupResponse, OffsetCommitRequest, ResponseError,
+};
+use jackdaw_test_support::Broker;
+use jackdaw_test_support::requests::{self, text, topic};
+
+use super::forwarding::forwarding;
+use super::offsets::{commit, committed, source, wait_committed};
+use super::support::{Destination, request};
+
+pub(super) const JOIN: i32 = 0;
+pub(super) const LEAVE: i32 = -1;
+
+/// Sends a heartbeat of a consumer of `t` in group `g`, and returns its error.
+pub(super) fn heartbeat(broker: &Broker, epoch: i32) -> Option<ResponseError> {
+    ResponseError::try_from_code(send_heartbeat(broker, epoch).error_code)
+}
+
+/// The epoch of that consumer.
+fn epoch(broker: &Broker) -> i32 {
+    send_heartbeat(broker, JOIN).member_epoch
+}
+
+fn send_heartbeat(broker: &Broker, epoch: i32) -> ConsumerGroupHeartbeatResponse {
+    requests::coordinator(&mut broker.client(), "g");
+    let request = ConsumerGroupHeartbeatRequest::default()
+        .with_group_id(GroupId(text("g")))
+        .with_member_id(text("member"))
+        .with_member_epoch(epoch)
+        .with_rebalance_timeout_ms(30_000)
+        .with_subscribed_topic_names(Some(vec![topic("t")]))
+        .with_topic_partitions(Some(Vec::new()));
+    broker.client().call(1, &request)
+}
+
+fn join_classic(broker: &Broker, group: &str) -> JoinGroupResponse {
+    requests::coordinator(&mut broker.client(), group);
+    let request = JoinGroupRequest::default()
+        .with_group_id(GroupId(text(group)))
+        .with_session_timeout_ms(300_000)
+        .with_rebalance_timeout_ms(300_000)
+        .with_protocol_type(text("consumer"))
+        .with_protocols(vec![JoinGroupRequestProtocol::default().with_name(text("range"))]);
+    broker.client().call(3, &request)
+}
+
+/// A source at which group `g` has offset 4, and a mirror that has copied it.
+fn clusters() -> (Broker, Broker) {
+    let source = source();
+    commit(source.address(), "g", 4, -1);
+    let target = forwarding(source.address());
+    wait_committed(&target, "g", 4);
+    (source, target)
+}
+
+#[test]
+fn a_group_starts_here_with_its_last_offsets_once_it_is_empty_at_the_source() {
+    let (source, target) = clusters();
+    assert_eq!(heartbeat(&source, JOIN), None);
+    assert_eq!(join_classic(&target, "g").error_code, ResponseError::UnknownMemberId.code());
+    target.until("an unrelated group to start", || (join_classic(&target, "new").error_code == 0).then_some(()));
+    assert_eq!(heartbeat(&target, JOIN), Some(ResponseError::CoordinatorLoadInProgress));
+    target.alter(&request("pause"));
+    assert_eq!(join_classic(&target, "g").error_code, ResponseError::UnknownMemberId.code());
+    target.alter(&request("resume"));
+
+    let last =
+        OffsetCommitRequestPartition::default().with_committed_offset(7).with_committed_metadata(Some(text("note")));
+    let last = OffsetCommitRequest::default()
+        .with_group_id(GroupId(text("g")))
+        .with_member_id(text("member"))
+        .with_generation_id_or_member_epoch(epoch(&source))
+        .with_topics(vec![OffsetCommitRequestTopic::default().with_name(topic("t")).with_partitions(vec![last])]);
+    assert_eq!(source.client().call(9, &last).topics[0].partitions[0].error_code, 0);
+    assert_eq!(heartbeat(&source, LEAVE), None);
+    target.until("the group to start", || (heartbeat(&target, JOIN).is_none()).then_some(()));
+    assert_eq!(committed(&target, "g"), Some((7, -1)));
+}
+
+#[test]
+fn local_commits_reach_the_source_in_both_directions_and_again_when_it_lacks_them() {
+    let (source, target) = clusters();
+    for offset in [8, 2] {
+        commit(target.address(), "g", offset, 0);
+        wait_committed(&source, "g", offset);
+        assert_eq!(committed(&source, "g"), Some((offset, -1)));
+    }
+    target.until("the group to start", || (heartbeat(&target, JOIN).is_none()).then_some(()));
+    source.client().call(2, &DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text("g"))]));
+    wait_committed(&source, "g", 2);
+}
+
+#[test]
+fn a_reset_at_the_source_replaces_a_commit_that_was_forwarded() {
+    let (source, target) = clusters();
+    commit(target.address(), "g", 8, 0);
+    wait_committed(&source, "g", 8);
+    target.until("the commit to count as a copy", || committed(&target, "g").filter(|it| *it == (8, -1)));
+    commit(source.address(), "g", 1, -1);
+    wait_committed(&target, "g", 1);
+}
+
+#[test]
+fn the_local_members_are_removed_when_members_return_to_the_source() {
+    let (source, target) = clusters();
+    let joined =
+        target.until("the group to start", || Some(join_classic(&target, "g")).filter(|it| it.error_code == 0));
+    assert_eq!(heartbeat(&source, JOIN), None);
+    let beat = HeartbeatRequest::default().with_group_id(GroupId(text("g"))).with_member_id(joined.member_id);
+    let is_removed = || target.client().call(3, &beat).error_code == ResponseError::UnknownMemberId.code();
+    target.until("the removal of the classic member", || is_removed().then_some(()));
+
+    assert_eq!(heartbeat(&source, LEAVE), None);
+    target.until("the group to start again", || (heartbeat(&target, JOIN).is_none()).then_some(()));
+    assert_eq!(heartbeat(&source, JOIN), None);
+    // A join is held only while the group has no members.
+    target.until("the removal of the consumer", || heartbeat(&target, JOIN));
+
+    target.alter(&request("promote").with_left_groups(vec![text("g")]));
+    assert_eq!(heartbeat(&target, JOIN), None);
+}
