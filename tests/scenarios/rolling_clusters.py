@@ -104,7 +104,7 @@ class Cluster:
 
     def committed_offsets(self, group: str) -> dict[tuple[str, int], int]:
         (found,) = self.query(f"group describe {group}")
-        return {(it["topic"], it["partition"]): it["committed"] or 0 for it in found["partitions"]}
+        return {(it["topic"], it["partition"]): it["current_offset"] or 0 for it in found["offsets"]}
 
     def leader(self, topic: str, partition: int) -> int:
         (found,) = self.query(f"topic describe {topic}")
@@ -118,7 +118,9 @@ class Cluster:
             time.sleep(1)
             result = self.attempt("topic describe '*' __consumer_offsets --json")
             topics = json.loads(result.stdout) if result.returncode == 0 else []
-            return bool(topics) and all(len(it["isr"]) == len(NODES) for topic in topics for it in topic["partitions"])
+            return bool(topics) and all(
+                len(it["in_sync"]) == len(NODES) for topic in topics for it in topic["partitions"]
+            )
 
         wait_until(f"the ISRs of {self.name} are full", are_full, TIMEOUT)
 
