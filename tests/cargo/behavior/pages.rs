@@ -84,6 +84,7 @@ const NOT_HERE: &[(&str, &str, &str)] = &[
     ),
     ("jackdaw zookeeper-bridge", "", "needs ZooKeeper: tools/tests/zookeeper_bridge.rs runs it"),
     ("jackdaw user add alice", "echo alice-secret | jackdaw user add alice", "asks for the password"),
+    ("jackdaw user import", "", "needs Apache Kafka's metadata log: tests/cargo/kafka/users.rs types it"),
     ("jackdaw chaos check HISTORY", "jackdaw chaos check history.jsonl", "has a word to fill in"),
     ("jackdaw log verify DIR", "jackdaw log verify jackdaw-data", "the same"),
     ("jackdaw txn describe ID", "", "takes a transaction that is open: tests/cargo/kafka/commands.rs has one"),
@@ -230,7 +231,13 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ),
     ("docs/disaster-recovery.md", "## Fail back", "begin data/9092 \"${commands[data/9092]}\""),
     // Jackdaw stands in for Kafka.
-    ("docs/migrate.md", "", "two_clusters; shop 19092"),
+    (
+        "docs/migrate.md",
+        "",
+        "two_clusters; shop 19092; jackdaw acl add -b 127.0.0.1:19092 --allow-principal User:shop --producer --topic orders",
+    ),
+    ("docs/migrate.md", "3. When the lag is small", "copied 9092"),
+    ("docs/migrate.md", "5. Revoke the applications", "until jackdaw mirror check old >checked; do sleep 0.5; done"),
     // A topic, in a log directory without the metadata of KRaft.
     (
         "docs/migrate.md",
@@ -275,6 +282,7 @@ const ASKING: &[&str] = &[
     "jackdaw log-dir move",
     "jackdaw token expire",
     "jackdaw mirror create",
+    "jackdaw mirror alter",
     "jackdaw mirror copy-",
     "jackdaw mirror promote",
     "jackdaw mirror failover",
