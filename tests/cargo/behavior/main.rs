@@ -7,6 +7,7 @@ mod configs;
 mod damage;
 mod discard_format;
 mod exactly_once;
+mod forward_format;
 mod group_kinds;
 mod idempotence;
 mod idle;
