@@ -7,6 +7,7 @@ use std::process::Command;
 use bytes::Bytes;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::DATA_LOSS;
+use jackdaw_test_support::batch::at;
 use jackdaw_test_support::kafka::{CURRENT, Kafka, OLD, dump, dump_with_gaps, files};
 use jackdaw_test_support::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_test_support::messages::offset_fetch_request::OffsetFetchRequestTopic;
@@ -61,18 +62,30 @@ fn views(client: &mut Client, names: &[&'static str], special: &[i64]) -> BTreeM
     names.iter().map(|name| (*name, view(client, name, special))).collect()
 }
 
-/// `with_epochs`: also those of answers about time. Those of batches are among the bytes.
+/// Batches as an export writes them.
+fn in_epoch_0(batches: &[u8]) -> Vec<u8> {
+    let (mut exported, mut start) = (batches.to_vec(), 0);
+    while start < exported.len() {
+        let (length, epoch) = exported[start + at::LENGTH..].split_at_mut(4);
+        epoch[..4].fill(0);
+        start += at::LEADER_EPOCH + u32::from_be_bytes((&*length).try_into().unwrap()) as usize;
+    }
+    exported
+}
+
+/// Without `with_epochs`, `kafka` is an export of `ours`.
 fn assert_views(kafka: &BTreeMap<&'static str, View>, ours: &BTreeMap<&'static str, View>, with_epochs: bool) {
     assert!(!kafka.is_empty());
     for (name, view) in kafka {
         assert!(!view.bytes.is_empty(), "{name} is empty");
         assert_same(name, &view.left, &ours[name].left, with_epochs);
-        assert!(view.bytes == ours[name].bytes, "{DATA_LOSS} the bytes of the batches of {name} differ");
+        let expected = if with_epochs { ours[name].bytes.clone() } else { in_epoch_0(&ours[name].bytes) };
+        assert!(view.bytes == expected, "{DATA_LOSS} the bytes of the batches of {name} differ");
     }
 }
 
-/// The segments of all partitions of these topics, byte for byte, and the ids of the topics.
-fn assert_folders(these: &Path, those: &Path, names: &[&'static str]) {
+/// The segments of all partitions of these topics, byte for byte after `copied`, and the ids of the topics.
+fn assert_folders(these: &Path, those: &Path, names: &[&'static str], copied: fn(&[u8]) -> Vec<u8>) {
     for entry in std::fs::read_dir(these).unwrap() {
         let folder = entry.unwrap().path();
         let folder_name = folder.file_name().unwrap().to_str().unwrap().to_owned();
@@ -92,7 +105,7 @@ fn assert_folders(these: &Path, those: &Path, names: &[&'static str]) {
         for (log, copy) in logs.iter().zip(&copies) {
             assert_eq!(log.file_name(), copy.file_name());
             assert!(
-                std::fs::read(log).unwrap() == std::fs::read(copy).unwrap(),
+                copied(&std::fs::read(log).unwrap()) == std::fs::read(copy).unwrap(),
                 "{DATA_LOSS} {} differs",
                 copy.display()
             );
@@ -269,7 +282,7 @@ fn a_log_directory_of_kafka_4_3_is_taken_over_lived_in_and_given_back() {
 
     let mut broker = import(&kafka, &data_dir);
     let mut client = broker.client();
-    assert_folders(&kafka.data_dir(), &data_dir, TOPICS);
+    assert_folders(&kafka.data_dir(), &data_dir, TOPICS, <[u8]>::to_vec);
     assert_views(&before, &views(&mut client, TOPICS, ALL_TIMES), true);
     assert_eq!(TOPICS.iter().map(|name| configs(&mut client, name)).collect::<Vec<_>>(), kafkas_configs);
     assert_eq!(committed(&mut client, "readers", "everything"), (11, Some("m".to_owned())));
@@ -286,16 +299,15 @@ fn a_log_directory_of_kafka_4_3_is_taken_over_lived_in_and_given_back() {
     jackdaw(&["log", "export", "--yes", "--replace", "--data-dir", &from, "--to", to.to_str().unwrap()]);
     kafka.start_again();
     let mut client = kafka.client();
-    assert_folders(&data_dir, &kafka.data_dir(), &all);
+    assert_folders(&data_dir, &kafka.data_dir(), &all, in_epoch_0);
     let after = views(&mut client, &all, ALL_TIMES);
-    // Kafka's controller counts epochs on from where it was, which is below ours; then Kafka forgets where ours began.
     assert_views(&after, &before, false);
     // Once more to us: Kafka changed nothing.
     kafka.stop();
     let again = scratch.path().join("again");
     let mut second = import(&kafka, &again);
-    assert_folders(&data_dir, &again, &all);
-    assert_views(&before, &views(&mut second.client(), &all, ALL_TIMES), false);
+    assert_folders(&data_dir, &again, &all, in_epoch_0);
+    assert_views(&views(&mut second.client(), &all, ALL_TIMES), &before, false);
     assert!(second.stop().success());
     kafka.start_again();
     client = kafka.client();
@@ -337,7 +349,7 @@ fn a_log_directory_of_kafka_2_8_is_taken_over() {
 
     let mut broker = import(&kafka, &data_dir);
     let mut client = broker.client();
-    assert_folders(&kafka.data_dir(), &data_dir, topics);
+    assert_folders(&kafka.data_dir(), &data_dir, topics, <[u8]>::to_vec);
     assert_views(&before, &views(&mut client, topics, old_times), true);
     assert_eq!(topics.map(|name| configs(&mut client, name)), kafkas_configs);
     assert_eq!(committed(&mut client, "readers", "everything"), (11, Some("m".to_owned())));

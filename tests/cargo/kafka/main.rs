@@ -22,3 +22,4 @@ mod tools;
 mod transaction_tools;
 mod transactional;
 mod transactions;
+mod users;

@@ -74,7 +74,7 @@ fn a_mirror_cannot_borrow_the_kerberos_credentials_of_a_broker() {
 }
 
 #[test]
-fn a_mirror_needs_only_the_permissions_of_a_consumer_and_shows_no_password() {
+fn a_mirror_needs_only_to_consume_and_to_list_groups_and_shows_no_password() {
     let (files, authority) = (Files::new(), Authority::new("test"));
     let keystore = files.write("keystore.pem", authority.issue("broker").pem());
     let users = format!("{MODULE} required user_mirror=\"geheim\";");
@@ -124,6 +124,9 @@ fn a_mirror_needs_only_the_permissions_of_a_consumer_and_shows_no_password() {
     assert_eq!(configs.results[0].configs[0].value.as_deref(), Some("-1"), "unknown settings delete nothing");
 
     let promote = action("promote").with_topics(vec![requests::topic("readable")]);
+    let missing = "--allow-principal User:mirror --operation Describe --group '*'";
+    target.wait_for("the missing ACL", || client.call(0, &promote).error_message.unwrap().contains(missing));
+    allow(admin, Operation::Describe, ResourceType::Group, "*");
     target.wait_for("the promotion", || client.call(0, &promote).error_code == 0);
     let offsets = client.call(7, &OffsetFetchRequest::default().with_group_id(GroupId(text("app"))).with_topics(None));
     assert_eq!(offsets.topics[0].partitions[0].committed_offset, 1);

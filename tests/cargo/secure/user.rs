@@ -33,8 +33,8 @@ fn a_user_that_is_added_logs_in_by_both_hashes_until_it_is_removed() {
     assert_eq!(said(&["add", "bob"], "first\n"), added);
     assert_eq!(may_enter("first"), [true, true]);
     assert_eq!(
-        said(&["add", "bob", "--mechanism", "SCRAM-SHA-512", "--iterations", "8192"], "second\n").lines().count(),
-        1
+        said(&["add", "bob", "--mechanism", "SCRAM-SHA-512", "--iterations", "8192"], "second\n"),
+        "updated user bob: SCRAM-SHA-512\n"
     );
     assert_eq!(may_enter("second"), [false, true]);
     let listed = said(&["list", "--json"], "");

@@ -1,11 +1,12 @@
 //! The checks of `import` and `export` reject what may lose records, and nothing else.
 
 use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::{Cluster, DATA_LOSS};
 use tempfile::TempDir;
 
 use super::exchange::{import, string, topic_records, with_open_transaction, write_metadata};
-use crate::log::log;
+use crate::log::{Lines as _, dump, log};
 
 /// A log directory after a clean shutdown. Each segment has its partition, its base offset and its bytes.
 fn kafka_with(segments: &[(&str, i64, Vec<u8>)]) -> TempDir {
@@ -76,4 +77,26 @@ fn a_cluster_can_be_exported_one_broker_at_a_time() {
     assert!(export(&["--topic", "copied", "old-*"]).expect(0).out.contains("--topic old-* matches no topic"));
     assert!(export(&[]).expect(2).out.contains("found 1 partitions of topic spread"));
     export(&["--yes"]).expect(0);
+}
+
+#[test]
+fn the_replica_with_the_latest_records_is_exported_in_epoch_0() {
+    let mut cluster = Cluster::start(3);
+    cluster.create_topic_on("t", &[1, 2, 3], &[]);
+    cluster.wait_isr("t", 0, &[1, 2, 3]);
+    cluster.produce("t", 0, &Batch::of(["first"]));
+    assert!(cluster.stop(1).success());
+    cluster.produce("t", 0, &Batch::of(["second"]));
+    assert!(cluster.stop(2).success() && cluster.stop(3).success());
+    let target = TempDir::new().unwrap();
+    let mut arguments = vec!["export", "--yes", "--topic", "t", "--to", target.path().to_str().unwrap()];
+    arguments.extend([1, 2, 3].into_iter().flat_map(|id| ["--data-dir", cluster.data_dir(id).to_str().unwrap()]));
+    log(&arguments).expect(0);
+    let epochs = |dir: &std::path::Path| -> Vec<i64> {
+        let batches = dump(&dir.join("t-0")).expect(0).of_type("batch");
+        batches.iter().map(|batch| batch["leader_epoch"].as_i64().unwrap()).collect()
+    };
+    assert!(epochs(cluster.data_dir(2))[1] > 0);
+    assert_eq!(epochs(target.path()), [0, 0], "{DATA_LOSS}");
+    assert_eq!(std::fs::read_to_string(target.path().join("t-0/leader-epoch-checkpoint")).unwrap(), "0\n1\n0 0\n");
 }

@@ -37,6 +37,22 @@ fn an_unreachable_source_is_reported_and_the_mirror_continues_when_it_returns() 
 }
 
 #[test]
+fn a_fetcher_reconnects_if_its_broker_keeps_denying_that_it_leads() {
+    let (source, target) = (source_with("t"), options().start());
+    let proxy = Proxy::to(source.address());
+    proxy.edit::<FetchRequest>(|_, response| {
+        for partition in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            (partition.error_code, partition.records) = (ResponseError::NotLeaderOrFollower.code(), None);
+        }
+    });
+    target.create_mirror(proxy.address(), "t");
+    let connections = || proxy.sequences().iter().filter(|keys| keys.contains(&FetchRequest::KEY)).count();
+    target.until("a second connection that fetches", || (connections() > 1).then_some(()));
+    proxy.restore::<FetchRequest>();
+    target.wait_end("t", 0, 5);
+}
+
+#[test]
 fn a_stalled_source_blocks_neither_local_topics_nor_a_failover() {
     let (source, target) = (source_with("t"), options().start());
     let proxy = Proxy::to(source.address());

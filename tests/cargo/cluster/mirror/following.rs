@@ -194,8 +194,9 @@ fn the_next_request_waits_for_the_throttle_time_of_a_distant_source() {
     });
     let response = target.try_alter(&create_request(proxy.address(), "t").with_validate_only(true));
     assert_eq!((response.error_code, response.topics.len()), (0, 1), "{response:?}");
-    let throttled_at = proxy.requests::<MetadataRequest>().pop().unwrap().1;
-    assert!(proxy.requests::<DescribeConfigsRequest>()[0].1 >= throttled_at + THROTTLE);
+    let next_at = proxy.requests::<DescribeConfigsRequest>()[0].1;
+    let throttled_at = proxy.requests::<MetadataRequest>().into_iter().rfind(|(_, at)| *at < next_at).unwrap().1;
+    assert!(next_at >= throttled_at + THROTTLE);
 }
 
 #[test]

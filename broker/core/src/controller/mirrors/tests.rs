@@ -215,6 +215,21 @@ fn partitions_and_settings_follow_the_source_and_local_settings_stay() {
 }
 
 #[test]
+fn min_insync_replicas_is_copied_only_upwards_and_below_the_replication_factor() {
+    for (default, at_source, copied) in
+        [("1", "2", Some("2")), ("1", "5", Some("2")), ("2", "1", None), ("3", "2", None)]
+    {
+        let mut image = Site::new().image().clone();
+        image.cluster_configs = configs(&[("min.insync.replicas", default)]).into();
+        let mut site = Site(Catalog::restored(image));
+        let theirs = SourceTopic { configs: Some(configs(&[("min.insync.replicas", at_source)])), ..source("t", &[0]) };
+        site.create(&definition(), &[theirs]);
+        let local = site.image().topic("t").unwrap().configs.get("min.insync.replicas");
+        assert_eq!(local.map(String::as_str), copied, "{default} here, {at_source} at the source");
+    }
+}
+
+#[test]
 fn a_topic_above_the_limits_does_not_hold_up_the_others() {
     let mut site = Site::new();
     let theirs = [source("t0", &vec![0; 40_000]), source("t1", &[i32::MAX]), source("t2", &[]), source("t", &[0])];

@@ -31,6 +31,16 @@ fn an_idle_partition_has_no_lag_only_while_its_session_responds() {
 }
 
 #[test]
+fn a_partition_with_an_error_has_no_lag_of_zero() {
+    let mut tracker = Tracker::default();
+    tracker.record(&copied(80, 80), 1_000, None);
+    assert_eq!(tracker.progress(80, 1_400).lag(), Some(0));
+    tracker.set_error(Some("not the leader".into()));
+    let progress = tracker.progress(80, 1_400);
+    assert_eq!((progress.lag(), progress.lag_ms), (None, Some(400)));
+}
+
+#[test]
 fn tombstones_may_be_missing_after_a_lag_of_delete_retention_ms() {
     let mut tracker = Tracker::default();
     assert!(!tracker.may_miss_tombstones(None, 5_000, 99_000));
