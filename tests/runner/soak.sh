@@ -32,7 +32,10 @@ soak_availability_stage() {
   on_release scenarios "${rows[@]/#/gray-failures+}" # each row has its own time limit and retry
   on_release scenarios production-day production-day+--large production-day+--small
 }
-soak_simulation_stage() { within $((2 * 3600)) on_release simulate 0 2000; }
+soak_simulation_stage() {
+  within $((2 * 3600)) on_release simulate 0 2000
+  within 3600 on_release simulate 0 200 --migration
+}
 soak_operator_stage() { on_release operator {0..180..20}+20; }
 soak_clients_stage() { lanes soak_client_lane soak_example_lane; }
 soak_kubernetes_stage() { on_release kubernetes; }

@@ -15,7 +15,7 @@ use jackdaw_tiered::mock::MockS3;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
-use crate::plan::{Setup, mount_point};
+use crate::plan::{Setup, broker_address, mount_point};
 use crate::volume::Volume;
 use crate::{Result, launcher, settings};
 
@@ -89,7 +89,7 @@ impl<'a> Cluster<'a> {
             store,
             random: StdRng::seed_from_u64(!seed),
             children: BTreeMap::new(),
-            volumes: (0..disk_index(setup.nodes + 1, 0)).map(Volume::empty).collect(),
+            volumes: (0..disk_index(setup.all_nodes().end() + 1, 0)).map(Volume::empty).collect(),
             unmounted: BTreeMap::new(),
             log_starts: Default::default(),
             recovered_at: Default::default(),
@@ -108,11 +108,11 @@ impl<'a> Cluster<'a> {
     }
 
     pub(crate) fn nodes(&self) -> RangeInclusive<usize> {
-        1..=self.setup.nodes
+        self.setup.all_nodes()
     }
 
     pub(crate) fn bootstrap(&self) -> Vec<String> {
-        (1..=self.setup.brokers).map(|node| format!("127.0.{node}.1:9092")).collect()
+        (1..=self.setup.brokers).map(broker_address).collect()
     }
 
     fn spawn(&mut self, process: usize, line: &str) -> Result {

@@ -1,5 +1,7 @@
 //! Follows the plan of a seed, as a process of its simulation. All its times are simulated.
 
+mod migration;
+
 use std::time::Duration;
 
 use jackdaw_chaos::external::{ChaosClient, Clients, MAIN_TOPIC, attempt};
@@ -10,8 +12,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster::{self, COMMAND, Cluster};
 use crate::plan::{self, Setup, Step};
+use crate::workloads::migration::{FAILOVER, Migration, PROMOTE};
 use crate::workloads::{self, Workloads};
-use crate::{Result, launcher};
+use crate::{Result, launcher, log};
 
 /// How long service may take to resume. It covers the timeouts of a disk, a session and a follower in a row.
 const RECOVERY: Duration = Duration::from_secs(45);
@@ -30,8 +33,8 @@ const PACED_BURST: Duration = Duration::from_millis(1_500);
 /// The most bytes in a disk's queue: the window, a frame of the journal, and what a writer appends between a writeback and its sync.
 const QUEUE_BYTES: usize = 3 << 20;
 
-pub(crate) fn run(seed: u64, settings: &[String]) -> Result {
-    let (setup, steps) = plan::draw(seed);
+pub(crate) fn run(seed: u64, is_migration: bool, settings: &[String]) -> Result {
+    let (setup, steps) = plan::draw(seed, is_migration);
     log(&format!("{setup:?}"));
     let selected =
         std::fs::read_to_string(launcher::STEPS)?.split(',').map(str::parse).collect::<Result<Vec<usize>, _>>()?;
@@ -41,20 +44,18 @@ pub(crate) fn run(seed: u64, settings: &[String]) -> Result {
     let followed = tokio::task::LocalSet::new().block_on(&runtime, async {
         let clients = Clients::start(cluster.bootstrap(), seed, &setup.workloads).await?;
         let workloads = Workloads::start(&cluster.bootstrap(), seed, &setup);
-        let mut harness = Harness { setup: &setup, cluster: &mut cluster, clients, workloads };
+        let migration = if is_migration { Some(Migration::start(seed, &setup).await?) } else { None };
+        let mut harness = Harness { setup: &setup, cluster: &mut cluster, clients, workloads, migration };
         for step in steps.chain([&Step::ExpectRecovery]) {
             log(&format!("{step:?}"));
             harness.perform(step).await?;
         }
         log("verifying");
+        harness.verify_migration().await?;
         Result::<_>::Ok([harness.stop().await?, harness.verify().await?].concat())
     });
     let findings = [followed.unwrap_or_else(|error| vec![error.to_string()]), cluster.findings_in_logs()?].concat();
     Ok(std::fs::write(launcher::FINDINGS, findings.join("\n"))?)
-}
-
-fn log(text: &str) {
-    println!("{} {text}", jiff::Timestamp::now());
 }
 
 struct Harness<'a, 'setup> {
@@ -62,6 +63,7 @@ struct Harness<'a, 'setup> {
     cluster: &'a mut Cluster<'setup>,
     clients: Clients,
     workloads: Workloads,
+    migration: Option<Migration>,
 }
 
 impl Harness<'_, '_> {
@@ -106,6 +108,10 @@ impl Harness<'_, '_> {
                 let is_rebuilt = |it: &Partition| it.in_sync.len() >= 3 && !it.replicas.contains(&(*node as i32));
                 self.expect_partitions(Some(*node), "is not rebuilt", is_rebuilt).await?;
             }
+            Step::MoveClients => self.move_clients().await?,
+            Step::Promote => self.stop_mirror(PROMOTE).await?,
+            Step::FailOver => self.stop_mirror(FAILOVER).await?,
+            Step::ExpectSmoothPromotion => self.expect_smooth_promotion(began).await?,
             Step::ExpectRecovery => self.expect_recovery(began).await?,
         }
         Ok(())
@@ -114,6 +120,8 @@ impl Harness<'_, '_> {
     async fn expect_recovery(&mut self, since: i64) -> Result {
         self.expect_records(None, since).await?;
         self.expect(None, async |it| it.clients.missing().await).await?;
+        self.expect_migration(None, Migration::pending_stop).await?;
+        self.expect_migrating_clients(None, None).await?;
         self.cluster.note_recovery()
     }
 
@@ -165,6 +173,7 @@ impl Harness<'_, '_> {
             cluster::set_partitioned(absent, &self.nodes_without(Some(absent)), true);
         }
         self.expect_records(Some(absent), since).await?;
+        self.expect_migrating_clients(Some(absent), None).await?;
         self.expect_partitions(Some(absent), "is unavailable", |it| it.leader >= 0 && it.in_sync.len() >= 2).await
     }
 
@@ -262,6 +271,7 @@ impl Harness<'_, '_> {
         let (deadline, nodes) = (Instant::now() + RECOVERY, self.nodes_without(absent));
         loop {
             self.cluster.heal(&nodes)?;
+            self.migration.iter_mut().try_for_each(Migration::check)?;
             let Some(problem) = problem(self).await else { return Ok(()) };
             if Instant::now() > deadline {
                 // Its records may have been acknowledged, so its partition is right to wait for the absent replica.

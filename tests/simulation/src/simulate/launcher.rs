@@ -56,7 +56,7 @@ fn prepare_thread(core: usize) -> Result {
 /// Returns a summary of a seed that passes.
 pub(crate) fn check(args: &Args, seed: u64, core: usize) -> Result<String> {
     prepare_thread(core)?;
-    let mut steps = args.steps.clone().unwrap_or_else(|| (0..plan::draw(seed).1.len()).collect());
+    let mut steps = args.steps.clone().unwrap_or_else(|| (0..plan::draw(seed, args.migration).1.len()).collect());
     let mut run = Run::of(args, seed, &steps, core)?;
     if args.shrink && !run.findings.is_empty() {
         remove_steps(&mut steps, &mut |steps| {
@@ -121,6 +121,7 @@ impl Run {
         let mut harness = simulated("./simulate", 0, &dir.join("harness.log"))?;
         harness
             .args([&seed.to_string(), "--binary=jackdaw"])
+            .args(args.migration.then_some("--migration"))
             .args(args.settings.iter().map(|it| format!("--set={it}")));
         let findings = match watch(harness.current_dir(dir).spawn()?, &shared) {
             Ok(()) => fs::read_to_string(dir.join(FINDINGS))?.lines().map(str::to_owned).collect(),

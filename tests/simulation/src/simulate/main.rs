@@ -2,6 +2,7 @@
 //!
 //! Reading order: `plan` draws a cluster and its faults from a seed. `launcher` starts this program again, inside a new simulation.
 //! There, `harness` follows the plan with `cluster`, `settings`, `volume`, the chaos run's workloads and those of `workloads`.
+//! The modules named `migration` add a second cluster, a mirror of it, and clients that move between the two.
 
 #![allow(clippy::disallowed_methods, reason = "a test program uses files and clocks")]
 
@@ -36,6 +37,9 @@ struct Args {
     /// Directory for the logs and the history of each failed seed
     #[arg(long, default_value = "target/test-logs/simulation")]
     out: PathBuf,
+    /// Draw migrations: clients move from a second cluster, through a mirror that forwards their writes
+    #[arg(long)]
+    migration: bool,
     /// Run each seed twice, and fail unless both runs are identical
     #[arg(long)]
     twice: bool,
@@ -50,10 +54,15 @@ struct Args {
     settings: Vec<String>,
 }
 
+/// Writes a line to the log of the harness.
+fn log(text: &str) {
+    println!("{} {text}", jiff::Timestamp::now());
+}
+
 fn main() -> Result<ExitCode> {
     let args = Args::parse();
     if std::env::var_os(THREAD_VARIABLE).is_some() {
-        return harness::run(args.seed, &args.settings).map(|()| ExitCode::SUCCESS);
+        return harness::run(args.seed, args.migration, &args.settings).map(|()| ExitCode::SUCCESS);
     }
     let (started, failed) = (AtomicU64::new(0), AtomicU64::new(0));
     let run_seeds = |core| {

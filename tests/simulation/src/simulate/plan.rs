@@ -4,6 +4,8 @@
 //! Between two episodes, one broker may have a wrong clock. It only follows meanwhile, as the model requires too.
 //! Every fifth seed has load instead: no node crashes, hangs or is cut off, so it must not even lose a record of acks=1.
 
+mod migration;
+
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -14,6 +16,8 @@ use jackdaw_tiered::mock::{self, Op};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
+
+pub(crate) use migration::MIRRORED_TOPIC;
 
 const REPLICAS: usize = 3;
 /// The index of a node's disk for metadata, if that has its own.
@@ -26,11 +30,17 @@ pub(crate) fn mount_point(node: usize, disk: usize) -> String {
     format!("{MOUNT_PREFIX}{node}-{disk}")
 }
 
+pub(crate) fn broker_address(node: usize) -> String {
+    format!("127.0.{node}.1:9092")
+}
+
 #[derive(Debug)]
 pub(crate) struct Setup {
     /// The first nodes are the brokers. One more is the only controller, so that a single broker can run and lead.
     pub(crate) nodes: usize,
     pub(crate) brokers: usize,
+    /// In a migration, so many further nodes are the source cluster. Each is a broker and a controller.
+    pub(crate) source_nodes: usize,
     pub(crate) log_dirs: usize,
     pub(crate) has_metadata_disk: bool,
     /// The node whose disks have faults.
@@ -51,6 +61,14 @@ pub(crate) struct Setup {
 impl Setup {
     pub(crate) fn voters(&self) -> RangeInclusive<usize> {
         if self.nodes > self.brokers { self.nodes..=self.nodes } else { 1..=REPLICAS }
+    }
+
+    pub(crate) fn source(&self) -> RangeInclusive<usize> {
+        self.nodes + 1..=self.nodes + self.source_nodes
+    }
+
+    pub(crate) fn all_nodes(&self) -> RangeInclusive<usize> {
+        1..=self.nodes + self.source_nodes
     }
 }
 
@@ -105,6 +123,14 @@ pub(crate) enum Step {
     ExpectServiceWithout(usize),
     /// Kills a broker, heals the others, and requires that the balancer replaces its replicas.
     ExpectRebuildWithout(usize),
+    /// Heals all nodes, and requires that all clients of a migration move to the mirror, where they stay.
+    MoveClients,
+    /// Begins to promote the mirror. The next steps run concurrently with that.
+    Promote,
+    /// The same with a failover.
+    FailOver,
+    /// Recovers, promotes the mirror, and requires that no producer gets an error or waits for 2 s.
+    ExpectSmoothPromotion,
     Heal,
     /// Heals all nodes, and requires full ISRs too.
     ExpectRecovery,
@@ -171,11 +197,14 @@ const STORE_FAULTS: [mock::Fault; 5] = [
     mock::Fault::Slow(Duration::from_millis(700)),
 ];
 
-fn pick<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
+pub(crate) fn pick<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
     choices[random.random_range(0..choices.len())]
 }
 
-pub(crate) fn draw(seed: u64) -> (Setup, Vec<Step>) {
+pub(crate) fn draw(seed: u64, is_migration: bool) -> (Setup, Vec<Step>) {
+    if is_migration {
+        return migration::draw(seed);
+    }
     let random = &mut StdRng::seed_from_u64(seed);
     if seed % 5 == 4 {
         return draw_load(random);
@@ -211,6 +240,7 @@ fn draw_setup(random: &mut StdRng, faults: &[Fault]) -> Setup {
     Setup {
         nodes: brokers + usize::from(random.random_bool(0.4)),
         brokers,
+        source_nodes: 0,
         log_dirs: if has(Fault::MoveLog) { 2 } else { random.random_range(1..=2) },
         // A voter that loses its metadata needs an operator.
         has_metadata_disk: has(Fault::SwapDisk) || has(Fault::ReplaceDisk) || random.random_bool(0.3),

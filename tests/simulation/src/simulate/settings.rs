@@ -2,7 +2,7 @@
 
 use jackdaw_chaos::external::NodeSettings;
 
-use crate::plan::{METADATA_DISK, Setup, mount_point};
+use crate::plan::{METADATA_DISK, Setup, broker_address, mount_point};
 
 const COMMON: &str = "\
 auto.create.topics.enable=false
@@ -23,11 +23,13 @@ balancer.report.interval.ms=1000";
 
 pub(crate) fn of(setup: &Setup, node: usize) -> Vec<String> {
     let controller_address = |node: usize| format!("127.0.{node}.1:9093");
+    let is_source = setup.source().contains(&node);
+    let voters = if is_source { setup.source() } else { setup.voters() };
     let common = NodeSettings {
         id: node,
-        broker: (node <= setup.brokers).then(|| format!("127.0.{node}.1:9092")),
-        controller: setup.voters().contains(&node).then(|| controller_address(node)),
-        voters: setup.voters().map(|voter| (voter, controller_address(voter))).collect(),
+        broker: (node <= setup.brokers || is_source).then(|| broker_address(node)),
+        controller: voters.contains(&node).then(|| controller_address(node)),
+        voters: voters.map(|voter| (voter, controller_address(voter))).collect(),
         log_dirs: (0..setup.log_dirs).map(|disk| mount_point(node, disk)).collect(),
         internal_partitions: 1,
         internal_replicas: 3,

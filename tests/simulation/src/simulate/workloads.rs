@@ -1,7 +1,8 @@
 //! The workloads that the chaos run lacks without librdkafka: pipelining producers, DeleteRecords, `bursts` of acks=1, and a check of
-//! Metadata. Each ends with its first finding.
+//! Metadata. `migration` has those of a second cluster. Each ends with its first finding.
 
 mod bursts;
+pub(crate) mod migration;
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -11,12 +12,13 @@ use jackdaw_chaos::external::{ChaosClient, DATA_LOSS, attempt};
 use jackdaw_client::topics::NewTopic;
 use jackdaw_client::{Client, ClientError, ClientSecurity, Connection, topic_name};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::produce_response::PartitionProduceResponse;
 use jackdaw_protocol::messages::{
-    DeleteRecordsRequest, InitProducerIdRequest, MetadataRequest, ProduceRequest, ResponseError,
+    DeleteRecordsRequest, FetchRequest, InitProducerIdRequest, MetadataRequest, ProduceRequest, ResponseError,
 };
-use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -31,6 +33,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
 const METADATA_PAUSE: Duration = Duration::from_millis(300);
 const TIMEOUT_MS: u16 = 2_000;
+const FETCH_BYTES: i32 = 1 << 20;
 
 pub(crate) struct Workloads {
     tasks: JoinSet<Option<String>>,
@@ -80,11 +83,29 @@ async fn retry<T>(client: &mut ChaosClient, mut request: impl AsyncFnMut(&Client
 }
 
 async fn create(client: &Client, topic: NewTopic) -> Result<(), ClientError> {
-    let topic = NewTopic { partitions: Some(1), replication_factor: Some(3), ..topic };
+    let topic = NewTopic { partitions: topic.partitions.or(Some(1)), replication_factor: Some(3), ..topic };
     match client.controller().await?.create_topic(&topic, TIMEOUT_MS.into()).await {
         Err(error) if error.code() == Some(ResponseError::TopicAlreadyExists) => Ok(()),
         result => result,
     }
+}
+
+async fn producer_id(client: &Client) -> Result<i64, ClientError> {
+    let response = client.any().await?.send(&InitProducerIdRequest::default().with_transactional_id(None)).await?;
+    ClientError::check("producer id", response.error_code, None).map(|()| response.producer_id.0)
+}
+
+async fn fetch(client: &Client, name: &str, index: i32, offset: i64) -> Result<Vec<Batch>, ClientError> {
+    let topic = client.topic(name).await?;
+    let partition = FetchPartition::default().with_partition(index).with_fetch_offset(offset);
+    let partition = partition.with_partition_max_bytes(FETCH_BYTES);
+    let wanted = FetchTopic::default().with_topic(topic_name(name)).with_topic_id(topic.id);
+    let request = FetchRequest::default().with_max_wait_ms(100).with_min_bytes(1).with_max_bytes(FETCH_BYTES);
+    let leader = client.broker(topic.leader(index)?).await?;
+    let mut response = leader.send(&request.with_topics(vec![wanted.with_partitions(vec![partition])])).await?;
+    let fetched = response.responses.remove(0).partitions.remove(0);
+    ClientError::check("fetch", fetched.error_code, None)?;
+    Ok(Batch::split_all(fetched.records.unwrap_or_default()).flatten().collect())
 }
 
 /// Sends a record in each batch, at a steady pace and before it reads any response.
@@ -116,12 +137,7 @@ async fn pipeline(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) -> Optio
     retry(&mut client, async |client| create(client, NewTopic::named(PIPELINED)).await).await;
     let mut last_offset = -1;
     while !is_stopping.get() {
-        let id = retry(&mut client, async |client| {
-            let response =
-                client.any().await?.send(&InitProducerIdRequest::default().with_transactional_id(None)).await?;
-            ClientError::check("producer id", response.error_code, None).map(|()| response.producer_id.0)
-        });
-        let (id, mut oldest) = (id.await, 0);
+        let (id, mut oldest) = (retry(&mut client, producer_id).await, 0);
         let finding = retry(&mut client, async |client| {
             let batches = (oldest..IN_FLIGHT).map(|sequence| BatchBuilder::new(Codec::None).producer(id, 0, sequence));
             for response in produce(client, PIPELINED, batches).await? {

@@ -7,17 +7,15 @@ use std::rc::Rc;
 use jackdaw_chaos::external::{ChaosClient, DATA_LOSS};
 use jackdaw_client::topics::NewTopic;
 use jackdaw_client::{Client, ClientError, topic_name};
-use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use jackdaw_protocol::messages::ProduceRequest;
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use jackdaw_protocol::messages::{FetchRequest, ProduceRequest};
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use tokio::time::sleep;
 
-use super::{PAUSE, TIMEOUT_MS, create, retry};
+use super::{PAUSE, TIMEOUT_MS, create, fetch, retry};
 use crate::plan::BURST_TOPIC;
 
 const LARGE_BYTES: usize = 100_000;
-const FETCH_BYTES: i32 = 1 << 20;
 
 /// The offset and the checksum of a batch, which has one record.
 type Stored = (i64, u32);
@@ -44,7 +42,8 @@ pub(super) async fn run(
     let (end, _) = retry(&mut client, async |client| produce(client, acknowledged.len(), 0, -1).await).await;
     let mut stored = BTreeSet::<Stored>::new();
     while let Some(next) = Some(stored.last().map_or(0, |(offset, _)| offset + 1)).filter(|next| *next < end) {
-        stored.extend(retry(&mut client, async |client| fetch(client, next).await).await);
+        let batches = retry(&mut client, async |client| fetch(client, BURST_TOPIC, 0, next).await).await;
+        stored.extend(batches.iter().map(|batch| (batch.header().base_offset(), batch.header().crc())));
     }
     let lost = Vec::from_iter(acknowledged.iter().filter(|it| !stored.contains(it)));
     let (first, _) = lost.first()?;
@@ -63,17 +62,4 @@ async fn produce(client: &Client, number: usize, len: usize, acks: i16) -> Resul
     let response = leader.send(&request.with_topic_data(vec![data])).await?;
     let appended = &response.responses[0].partition_responses[0];
     ClientError::check("produce", appended.error_code, None).map(|()| (appended.base_offset, checksum))
-}
-
-async fn fetch(client: &Client, offset: i64) -> Result<Vec<Stored>, ClientError> {
-    let topic = client.topic(BURST_TOPIC).await?;
-    let partition = FetchPartition::default().with_fetch_offset(offset).with_partition_max_bytes(FETCH_BYTES);
-    let wanted = FetchTopic::default().with_topic(topic_name(BURST_TOPIC)).with_topic_id(topic.id);
-    let request = FetchRequest::default().with_max_wait_ms(100).with_min_bytes(1).with_max_bytes(FETCH_BYTES);
-    let leader = client.broker(topic.leader(0)?).await?;
-    let mut response = leader.send(&request.with_topics(vec![wanted.with_partitions(vec![partition])])).await?;
-    let fetched = response.responses.remove(0).partitions.remove(0);
-    ClientError::check("fetch", fetched.error_code, None)?;
-    let batches = Batch::split_all(fetched.records.unwrap_or_default()).flatten();
-    Ok(batches.map(|batch| (batch.header().base_offset(), batch.header().crc())).collect())
 }
