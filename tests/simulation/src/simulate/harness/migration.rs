@@ -38,10 +38,10 @@ impl Harness<'_, '_> {
         self.expect_recovery(since).await?;
         sleep(SETTLING).await;
         self.expect_recovery(since).await?;
-        self.migration.iter().for_each(|it| drop(it.take_produce_error()));
+        self.migration.iter().for_each(|it| drop(it.take_disturbance()));
         self.stop_mirror(migration::PROMOTE).await?;
         self.expect_recovery(since).await?;
-        let error = self.migration.as_ref().and_then(Migration::take_produce_error);
+        let error = self.migration.as_ref().and_then(Migration::take_disturbance);
         error.map_or(Ok(()), |error| Err(format!("a promotion without faults disturbed a producer: {error}").into()))
     }
 

@@ -34,6 +34,8 @@ const QUIET_MS: i64 = 1_000;
 const CREATION_TIMEOUT: Duration = Duration::from_secs(45);
 /// A broker checks a promotion for up to 12 s.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a promotion without faults may delay a producer.
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// The error is a finding.
 type Checked<T = ()> = Result<T, String>;
@@ -57,6 +59,8 @@ struct State {
     rounds: RefCell<BTreeMap<String, (Side, Instant)>>,
     /// The last error that a producer has retried.
     produce_error: Cell<Option<ClientError>>,
+    /// The longest time that a producer has needed for a round, with its retries.
+    longest_round: Cell<Duration>,
     /// Why the last attempt to stop the mirror failed.
     stop_error: RefCell<Option<ClientError>>,
     ledger: RefCell<Ledger>,
@@ -139,8 +143,11 @@ impl Migration {
             .then(|| format!("the mirror does not stop: {error}"))
     }
 
-    pub(crate) fn take_produce_error(&self) -> Option<ClientError> {
-        self.state.produce_error.take()
+    /// An error or a long pause of a producer since the last call.
+    pub(crate) fn take_disturbance(&self) -> Option<String> {
+        let (error, longest) = (self.state.produce_error.take(), self.state.longest_round.take());
+        log(&format!("the longest round of a producer took {longest:?}"));
+        error.map(|it| it.to_string()).or_else(|| (longest >= MAX_PAUSE).then(|| format!("it waited for {longest:?}")))
     }
 
     /// Lets each client complete its current round.

@@ -60,6 +60,7 @@ pub(super) async fn run(state: Rc<State>, name: String, kind: Kind, partitions: 
                     sent.inspect_err(|error| state.produce_error.set(Some(error.clone())))
                 });
                 sent.await.map_err(|finding| format!("{finding}: {name} with id {id:?} at {side:?}"))?;
+                state.longest_round.set(state.longest_round.get().max(began.elapsed()));
                 if state.is_stopping.get() {
                     break;
                 }
