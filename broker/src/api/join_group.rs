@@ -53,12 +53,13 @@ impl Handler for JoinGroupRequest {
             can_skip_assignment: version >= SKIP_ASSIGNMENT_SINCE,
         };
         let group = owned(&self.group_id);
-        if check_hold(ctx.broker, &group).is_ok() {
+        let asks_for_id = join.requires_known_id && is_new(&join);
+        if check_hold(ctx.broker, &group, asks_for_id).is_ok() {
             return reply(enter(ctx.broker, ctx.connection, &group, join), move |result| response(result, version));
         }
         let (broker, connection) = (ctx.broker.clone(), ctx.connection.clone());
         Reply::later(async move {
-            if tokio::time::timeout(HOLD_TIMEOUT, await_release(&broker, &group)).await.is_err() {
+            if tokio::time::timeout(HOLD_TIMEOUT, await_release(&broker, &group, asks_for_id)).await.is_err() {
                 // sarama and franz-go would pass COORDINATOR_LOAD_IN_PROGRESS to the application.
                 return refused(ResponseError::UnknownMemberId, "", version);
             }
@@ -67,10 +68,14 @@ impl Handler for JoinGroupRequest {
     }
 }
 
-async fn await_release(broker: &Broker, group: &str) {
+fn is_new(join: &Join) -> bool {
+    join.member_id.is_empty() && join.instance_id.is_none()
+}
+
+async fn await_release(broker: &Broker, group: &str, asks_for_id: bool) {
     loop {
         let reading = broker.mirror_holds.next_reading();
-        if check_hold(broker, group).is_ok() {
+        if check_hold(broker, group, asks_for_id).is_ok() {
             return;
         }
         reading.await;
@@ -83,7 +88,7 @@ fn enter(
     group: &GroupId,
     join: Join,
 ) -> Outcome<Result<Joined, JoinRefused>> {
-    let is_new = join.member_id.is_empty() && join.instance_id.is_none();
+    let is_new = is_new(&join);
     let outcome = broker.groups.join(&connection.principal().name, group, join);
     if is_new {
         misuse::joined(broker, group);

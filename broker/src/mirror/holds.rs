@@ -36,8 +36,16 @@ struct State {
 }
 
 impl Holds {
-    /// Records an attempt to join a group. Returns why it has to wait, if it does.
-    pub(crate) fn check(&self, image: &Image, groups: &Groups, group: &str, now: Duration) -> Result<(), String> {
+    /// Records an attempt to join a group. Returns why it has to wait, if it does. An admitted join ends the attempts, so that
+    /// the next first member waits for a reading of its own, unless this one only `asks_for_id`.
+    pub(crate) fn check(
+        &self,
+        image: &Image,
+        groups: &Groups,
+        group: &str,
+        asks_for_id: bool,
+        now: Duration,
+    ) -> Result<(), String> {
         let mirrors = image.mirrors.by_name.iter();
         let mut mirrors = mirrors
             .filter(|(_, it)| it.forward && it.state != MirrorState::Stopped && it.matches_group(group))
@@ -53,10 +61,13 @@ impl Holds {
             return Ok(());
         }
         let first = earlier.map_or(now, |(first, _)| first);
-        state.attempts.insert(key, (first, now));
         let admits =
             |mirror: &str| state.readings.get(mirror).is_some_and(|(at, held)| first < *at && !held.contains(group));
-        match mirrors.find(|(name, _)| !admits(name)) {
+        let holder = mirrors.find(|(name, _)| !admits(name));
+        if holder.is_some() || asks_for_id {
+            state.attempts.insert(key, (first, now));
+        }
+        match holder {
             None => Ok(()),
             Some((name, _)) => Err(format!(
                 "The group starts here once it has no members at the source of mirror {name}, and its offsets are copied."

@@ -39,13 +39,19 @@ pub(crate) fn wire_or_null(text: Option<&Arc<str>>) -> Option<StrBytes> {
 }
 
 /// Checks that a mirror does not hold back a member that joins `group`. The error is the reason.
-pub(crate) fn check_hold(broker: &Broker, group: &str) -> Result<(), String> {
-    broker.mirror_holds.check(&broker.topics.glance().image, &broker.groups, group, broker.clock.monotonic())
+pub(crate) fn check_hold(broker: &Broker, group: &str, asks_for_id: bool) -> Result<(), String> {
+    broker.mirror_holds.check(
+        &broker.topics.glance().image,
+        &broker.groups,
+        group,
+        asks_for_id,
+        broker.clock.monotonic(),
+    )
 }
 
 /// [`check_hold`] for a heartbeat, which joins with epoch 0. Clients retry this error without telling their application.
 pub(crate) fn check_heartbeat_hold(broker: &Broker, group: &str, member_epoch: i32) -> Result<(), Failure> {
-    let checked = if member_epoch == 0 { check_hold(broker, group) } else { Ok(()) };
+    let checked = if member_epoch == 0 { check_hold(broker, group, false) } else { Ok(()) };
     checked.map_err(|reason| Failure::with(ResponseError::CoordinatorLoadInProgress, reason))
 }
 

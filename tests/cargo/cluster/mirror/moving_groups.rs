@@ -83,6 +83,15 @@ fn a_group_starts_here_with_its_last_offsets_once_it_is_empty_at_the_source() {
 }
 
 #[test]
+fn a_group_that_has_just_run_here_waits_for_a_new_reading_of_the_source() {
+    let (source, target) = clusters();
+    target.until("the group to start", || (heartbeat(&target, JOIN).is_none()).then_some(()));
+    assert_eq!(heartbeat(&target, LEAVE), None);
+    assert_eq!(heartbeat(&source, JOIN), None);
+    assert_eq!(heartbeat(&target, JOIN), Some(ResponseError::CoordinatorLoadInProgress));
+}
+
+#[test]
 fn local_commits_reach_the_source_in_both_directions_and_again_when_it_lacks_them() {
     let (source, target) = clusters();
     for offset in [8, 2] {
