@@ -6,6 +6,7 @@ One process for each client library runs all its instances. It reads commands an
     consume ID BOOTSTRAP TOPICS PROTOCOL GROUP  join a group, with automatic commits
     count ID BOOTSTRAP TOPICS PROTOCOL GROUP    run Kafka Streams, which counts the records by the second in their values
     stop ID                                     flush or commit, and close
+    kill ID                                     abandon the requests of a stopped group member; only franz-go needs this
 
     ack ID TOPIC PARTITION OFFSET VALUE
     read ID TOPIC PARTITION OFFSET
@@ -31,6 +32,8 @@ from rolling_clusters import ROOT, TIMEOUT, Cluster, Position, Processes
 
 TOPICS = ["orders", "payments"]
 PARTITIONS = 3
+# The seconds after which an orchestrator kills an instance that it has stopped.
+GRACE_PERIOD = 5
 
 
 class Value(NamedTuple):
@@ -83,17 +86,25 @@ class Library:
             print(*words, file=self.process.stdin, flush=True)
 
     def read_events(self) -> None:
-        for line in self.process.stdout:
-            event, name, *fields = line.split()
-            instance, now = self.instances[name], time.time()
-            if event == "stopped":
-                instance.stopped.set()
-            elif event == "error":
-                instance.application.errors.append(Event(now, name, " ".join(fields)))
-            else:
-                instance.application.on_progress(Event(now, name, event), fields)
-                instance.active_at = now
-            self.log(line.rstrip())
+        """Handles all available lines at once. With a system call for each, this thread falls behind on a busy host."""
+        rest = b""
+        while received := os.read(self.process.stdout.fileno(), 1 << 16):
+            now = time.time()
+            complete, _, rest = (rest + received).rpartition(b"\n")
+            lines = complete.decode().splitlines()
+            for line in lines:
+                self.on_event(now, *line.split())
+            self.log(*lines)
+
+    def on_event(self, now: float, event: str, name: str, *fields: str) -> None:
+        instance = self.instances[name]
+        if event == "stopped":
+            instance.stopped.set()
+        elif event == "error":
+            instance.application.errors.append(Event(now, name, " ".join(fields)))
+        else:
+            instance.application.on_progress(Event(now, name, event), list(fields))
+            instance.active_at = now
 
 
 def start_libraries(processes: Processes, scratch: Path) -> list[Library]:
@@ -131,8 +142,10 @@ class Application:
         self.library.send(self.role, instance.name, cluster.bootstrap, ",".join(self.topics), self.variant, self.name)
         return instance
 
-    def stop_instance(self, instance: Instance) -> None:
+    def stop_instance(self, instance: Instance, may_kill: bool = False) -> None:
         self.library.send("stop", instance.name)
+        if may_kill and not instance.stopped.wait(GRACE_PERIOD):
+            self.library.send("kill", instance.name)
         self.wait_until(f"{instance.name} has stopped", instance.stopped.is_set)
         self.instances.remove(instance)
 

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+import multiprocessing
 import os
 import shlex
-import socket
-import struct
+import signal
 import subprocess
-import threading
 import time
-from contextlib import ExitStack, suppress
+from asyncio import StreamReader, StreamWriter
+from contextlib import ExitStack, closing, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -38,10 +40,11 @@ class Processes(ExitStack):
 
     def __init__(self, logs: Path) -> None:
         super().__init__()
-        self.logs, self.lock = logs, threading.Lock()
+        self.logs = logs
+        self.timeline = os.open(logs / "timeline.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
 
     def spawn(self, name: str, *command: object, is_piped: bool = False) -> subprocess.Popen[str]:
-        environment = os.environ | {"JDK_JAVA_OPTIONS": "-XX:TieredStopAtLevel=1", "KAFKA_TOOL_HEAP": "384M"}
+        environment = os.environ | {"JDK_JAVA_OPTIONS": "-XX:TieredStopAtLevel=1"}
         with open(self.logs / f"{name}.log", "a") as log:
             stdin, stdout = (subprocess.PIPE, subprocess.PIPE) if is_piped else (subprocess.DEVNULL, log)
             process = subprocess.Popen(
@@ -51,11 +54,11 @@ class Processes(ExitStack):
         self.callback(process.kill)
         return process
 
-    def log(self, text: str) -> None:
+    def log(self, *lines: str) -> None:
         """Adds to the timeline of the steps, the commands and the clients' events."""
         now = time.time()
-        with self.lock, open(self.logs / "timeline.log", "a") as log:
-            print(f"{time.strftime('%H:%M:%S', time.gmtime(now))}.{int(now % 1 * 1000):03} {text}", file=log)
+        prefix = f"{time.strftime('%H:%M:%S', time.gmtime(now))}.{int(now % 1 * 1000):03}"
+        os.write(self.timeline, "".join(f"{prefix} {line}\n" for line in lines).encode())
 
 
 class Cluster:
@@ -129,7 +132,7 @@ class Kafka(Cluster):
     def __init__(self, processes: Processes, scratch: Path, version: str, port: int) -> None:
         options = ["-b", addresses(port + ADMIN_LISTENER), "--command-config", f"{scratch}/admin.properties"]
         super().__init__("Kafka", processes, addresses(port), options)
-        self.scratch, self.java = scratch, [KAFKA, "run", "--version", version]
+        self.scratch, self.java = scratch, ["env", "KAFKA_TOOL_HEAP=384M", KAFKA, "run", "--version", version]
         self.has_zookeeper = version.startswith(("2.", "3."))
 
     def start(self) -> None:
@@ -172,65 +175,64 @@ class Jackdaw(Cluster):
 
 
 class Proxy:
-    """Relays the mirror's connections to Kafka's brokers, and drops or delays responses."""
+    """Relays the mirror's connections to Kafka's brokers, and drops or delays responses.
+
+    It has its own process, so that the scenario's threads add no latency to forwarded writes. Create it before those threads.
+    """
 
     def __init__(self, port: int) -> None:
         self.bootstrap = addresses(port + PROXY)
-        self.lock = threading.Lock()
-        # For each of the next Produce responses to drop: whether its connection is closed, or stays open and silent.
-        self.drops: list[bool] = []
-        self.list_offsets_delay = 0.0
+        context = multiprocessing.get_context("fork")
+        self.drops, self.closes = context.RawValue("i"), context.RawValue("b")
+        self.list_offsets_delay = context.RawValue("d")
+        context.Process(target=lambda: asyncio.run(self.serve(port)), daemon=True).start()
+
+    def drop_responses(self, count: int, closes: bool) -> None:
+        """Drops the next Produce responses. Each one's connection is closed, or stays open and silent."""
+        self.closes.value, self.drops.value = closes, count
+        wait_until("the responses are dropped", lambda: not self.drops.value, TIMEOUT)
+
+    async def serve(self, port: int) -> None:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
         for own in range(port, port + len(NODES)):
-            listener = socket.create_server(("127.0.0.1", own + PROXY))
-            threading.Thread(target=self.accept, args=(listener, own + MIRROR_LISTENER), daemon=True).start()
+            await asyncio.start_server(partial(self.relay, own + MIRROR_LISTENER), "127.0.0.1", own + PROXY)
+        await asyncio.to_thread(multiprocessing.parent_process().join)
 
-    def accept(self, listener: socket.socket, broker_port: int) -> None:
-        while True:
-            threading.Thread(target=self.relay, args=(listener.accept()[0], broker_port), daemon=True).start()
-
-    def relay(self, client: socket.socket, broker_port: int) -> None:
+    async def relay(self, broker_port: int, requests: StreamReader, client: StreamWriter) -> None:
         api_keys: dict[bytes, int] = {}  # by correlation id
-        with suppress(OSError), client, socket.create_connection(("127.0.0.1", broker_port)) as broker:
-            for it in (client, broker):
-                it.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            requests = threading.Thread(target=self.relay_requests, args=(client, broker, api_keys), daemon=True)
-            requests.start()
-            with suppress(OSError):
-                self.relay_responses(broker, client, api_keys)
-            with suppress(OSError):
-                client.shutdown(socket.SHUT_RDWR)
-            requests.join()
+        with suppress(OSError, EOFError), closing(client):
+            responses, broker = await asyncio.open_connection("127.0.0.1", broker_port)
+            task = asyncio.create_task(self.relay_requests(requests, broker, api_keys))
+            try:
+                await self.relay_responses(responses, client, api_keys)
+            finally:
+                task.cancel()
 
-    def relay_requests(self, client: socket.socket, broker: socket.socket, api_keys: dict[bytes, int]) -> None:
-        with suppress(OSError):
-            while frame := read_frame(client):
-                api_keys[frame[8:12]] = struct.unpack_from(">h", frame, 4)[0]
-                broker.sendall(frame)
-        with suppress(OSError):
-            broker.shutdown(socket.SHUT_RDWR)
+    async def relay_requests(self, requests: StreamReader, broker: StreamWriter, api_keys: dict[bytes, int]) -> None:
+        with suppress(OSError, EOFError), closing(broker):
+            while True:
+                frame = await read_frame(requests)
+                api_keys[frame[8:12]] = int.from_bytes(frame[4:6], "big")
+                broker.write(frame)
 
-    def relay_responses(self, broker: socket.socket, client: socket.socket, api_keys: dict[bytes, int]) -> None:
+    async def relay_responses(self, responses: StreamReader, client: StreamWriter, api_keys: dict[bytes, int]) -> None:
         is_silent = False
-        while frame := read_frame(broker):
+        while True:
+            frame = await read_frame(responses)
             api_key = api_keys.pop(frame[4:8], None)
-            with self.lock:
-                if api_key == PRODUCE and self.drops and not is_silent:
-                    if self.drops.pop():
-                        return
-                    is_silent = True
+            if api_key == PRODUCE and self.drops.value and not is_silent:
+                closes = self.closes.value
+                self.drops.value -= 1
+                if closes:
+                    return
+                is_silent = True
             if api_key == LIST_OFFSETS:
-                time.sleep(self.list_offsets_delay)
+                await asyncio.sleep(self.list_offsets_delay.value)
             if not is_silent:
-                client.sendall(frame)
+                client.write(frame)
 
 
-def read_frame(source: socket.socket) -> bytes:
-    """A request or a response with its size; empty if the connection is closed."""
-    frame, size = b"", 4
-    while len(frame) < size:
-        if not (received := source.recv(size - len(frame))):
-            return b""
-        frame += received
-        if len(frame) == 4:
-            size += struct.unpack(">i", frame)[0]
-    return frame
+async def read_frame(source: StreamReader) -> bytes:
+    """A request or a response with its size. Raises EOFError if the connection is closed."""
+    size = await source.readexactly(4)
+    return size + await source.readexactly(int.from_bytes(size, "big"))

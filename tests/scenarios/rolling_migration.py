@@ -270,7 +270,8 @@ class Migration:
             for old in olds:
                 consumer.wait_until_active(consumer.start_instance(self.kafka))
                 consumer.wait_until("the source wins", lambda: all(time.time() - it.active_at > 5 for it in olds))
-                consumer.stop_instance(old)
+                # While a classic member is held, franz-go repeats JoinGroup and does not notice that it is closed.
+                consumer.stop_instance(old, may_kill=consumer.name == "franz-go-classic")
             self.catch_up(consumer)
         if isinstance(consumer, Group):
             repeats = [position for event, position in consumer.repeats if event.time > started]
@@ -318,8 +319,7 @@ class Migration:
         def drop_responses() -> None:
             with self.fault("dropped responses to forwarded requests"):
                 for closes in [True] * 5 + [False]:
-                    self.proxy.drops = [closes] * 4
-                    wait_until("the responses are dropped", lambda: not self.proxy.drops, TIMEOUT)
+                    self.proxy.drop_responses(4, closes)
                     concurrently(it.catch_up for it in self.producers)
 
         place = self.random.choice(TOPICS), self.random.randrange(PARTITIONS)
@@ -375,14 +375,14 @@ class Migration:
         with self.fault("the kill of the promoting node"):
             node = self.jackdaw.query("cluster status")["controller"]
             # The promotion reads the source's end offsets while it delays the writes. This makes it slow enough to hit.
-            self.proxy.list_offsets_delay = 1
+            self.proxy.list_offsets_delay.value = 1
             command = in_background(partial(self.jackdaw.attempt, promote))
             while not command.done() and not are_writes_delayed():
                 time.sleep(0.05)
             if command.done():
                 raise Failure(f"the promotion ended before it delayed a write: {command.result()}")
             self.jackdaw.kill_node(node)
-            self.proxy.list_offsets_delay = 0
+            self.proxy.list_offsets_delay.value = 0
             status = command.result().returncode
             self.recover(self.jackdaw, node)
         state = "stopped" if topic in self.topics_except("mirroring") else "still mirroring"

@@ -46,7 +46,7 @@ func consume(instance lifecycle.Instance) error {
 	// Without marks, a member that loses a partition does not commit its last poll.
 	options := []kgo.Opt{kgo.SeedBrokers(instance.Bootstrap...), kgo.ConsumerGroup(instance.Group), kgo.ConsumeTopics(instance.Topics...),
 		kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(), kgo.AutoCommitCallback(reportCommit),
-		kgo.FetchMinBytes(100_000), kgo.FetchMaxWait(500 * time.Millisecond)}
+		kgo.FetchMinBytes(100_000), kgo.FetchMaxWait(500 * time.Millisecond), kgo.WithContext(instance.Alive)}
 	if instance.Variant == "consumer" {
 		options = append(options, kgo.ServerSideBalancer())
 	}

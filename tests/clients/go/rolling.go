@@ -13,8 +13,8 @@ import (
 type Instance struct {
 	ID, Variant, Group string
 	Bootstrap, Topics  []string
-	// Running ends at the instance's stop command.
-	Running context.Context
+	// Running ends at the instance's stop command, and Alive at its kill command.
+	Running, Alive context.Context
 }
 
 // Report prints an event of the instance.
@@ -40,16 +40,17 @@ func (i Instance) EachRecord(send func(topic string, partition int32, value stri
 // ServeInstances starts and stops instances, until the input ends.
 func ServeInstances(produce, consume func(Instance) error) {
 	roles := map[string]func(Instance) error{"produce": produce, "consume": consume}
-	stops := map[string]context.CancelFunc{}
+	cancels := map[string]map[string]context.CancelFunc{"stop": {}, "kill": {}}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := strings.Fields(lines.Text())
-		if words[0] == "stop" {
-			stops[words[1]]()
+		if byID, exists := cancels[words[0]]; exists {
+			byID[words[1]]()
 			continue
 		}
 		instance := Instance{ID: words[1], Bootstrap: strings.Split(words[2], ","), Topics: strings.Split(words[3], ","),
 			Variant: words[4], Group: words[5]}
-		instance.Running, stops[instance.ID] = context.WithCancel(context.Background())
+		instance.Alive, cancels["kill"][instance.ID] = context.WithCancel(context.Background())
+		instance.Running, cancels["stop"][instance.ID] = context.WithCancel(instance.Alive)
 		go func() {
 			instance.ReportError(roles[words[0]](instance))
 			instance.Report("stopped")
