@@ -1,25 +1,45 @@
 //! OffsetForLeaderEpoch, 0 to 4: where an epoch of leadership ended in the log, by which a consumer notices that what it
 //! has read was lost (KIP-320). Version 1 returns the epoch too, 2 adds the current leader epoch, 3 the replica id.
+//!
+//! For a consumer, a mirrored epoch includes the control batches that follow it, such as those of the stop. franz-go takes its
+//! epoch only from records, so it would report their offsets as lost after every promotion.
 
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use jackdaw_broker_core::controller::mirrors::is_epoch_too_close;
 use jackdaw_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use jackdaw_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use jackdaw_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, ResponseError};
+use jackdaw_protocol::records::Batch;
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
 use super::errors;
 use super::{Context, Handler, Reply};
+use crate::partition::Partition;
+
+const CONSUMER: i32 = -1;
+/// Enough for the markers of 200 open transactions.
+const CONTROL_BYTES: usize = 16 << 10;
 
 impl Handler for OffsetForLeaderEpochRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<OffsetForLeaderEpochResponse> {
         // Replicas ask too.
         let may_all = ctx.would_be_allowed(Operation::ClusterAction, ResourceType::Cluster, CLUSTER);
-        let topics = self.topics.into_iter().map(|topic| {
+        let (mut topics, mut mirrored) = (Vec::new(), Vec::new());
+        for topic in self.topics {
             let is_allowed = may_all || ctx.is_allowed(Operation::Describe, ResourceType::Topic, &topic.topic);
             let allowed = if is_allowed { Ok(()) } else { Err(ResponseError::TopicAuthorizationFailed) };
-            let partitions = topic.partitions.iter().map(|asked| {
+            let partitions = topic.partitions.iter().enumerate().map(|(at, asked)| {
                 let answer = EpochEndOffset::default().with_partition(asked.partition);
                 match allowed.and_then(|()| end_offset(&topic.topic, asked, ctx)) {
-                    Ok(Some((epoch, end))) => answer.with_leader_epoch(epoch).with_end_offset(end),
+                    Ok(Some((partition, epoch, end))) => {
+                        let is_mirrored = !is_epoch_too_close(partition.leader_epoch(), epoch);
+                        if self.replica_id.0 == CONSUMER && is_mirrored && end < partition.log().log_end_offset() {
+                            mirrored.push((topics.len(), at, partition));
+                        }
+                        answer.with_leader_epoch(epoch).with_end_offset(end)
+                    }
                     Ok(None) => answer.with_leader_epoch(-1).with_end_offset(-1),
                     // Only Kafka 0.11 and 1.x send version 0, and the former does not know this code.
                     Err(ResponseError::KafkaStorageError) if ctx.api_version == 0 => {
@@ -29,9 +49,25 @@ impl Handler for OffsetForLeaderEpochRequest {
                 }
             });
             let partitions = partitions.collect();
-            OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions)
-        });
-        Reply::Now(OffsetForLeaderEpochResponse::default().with_topics(topics.collect()))
+            topics.push(OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions));
+        }
+        let mut response = OffsetForLeaderEpochResponse::default().with_topics(topics);
+        if mirrored.is_empty() {
+            return Reply::Now(response);
+        }
+        Reply::later(async move {
+            let mut known = HashMap::new();
+            for (topic, at, partition) in mirrored {
+                let end = &mut response.topics[topic].partitions[at].end_offset;
+                let key = (partition.topic_id(), partition.index(), *end);
+                *end = match known.get(&key) {
+                    Some(after) => *after,
+                    None => partition.on_disk_thread(|| after_control_batches(&partition, *end)).await,
+                };
+                known.insert(key, *end);
+            }
+            response
+        })
     }
 }
 
@@ -40,8 +76,21 @@ fn end_offset(
     topic: &str,
     asked: &OffsetForLeaderPartition,
     ctx: &Context<'_>,
-) -> Result<Option<(i32, i64)>, ResponseError> {
+) -> Result<Option<(Arc<Partition>, i32, i64)>, ResponseError> {
     let partition = ctx.broker.topics.find(topic, asked.partition).map_err(errors::find)?;
     partition.check_leader(asked.current_leader_epoch).map_err(|error| errors::not_served(&error))?;
-    partition.known_epoch_end(asked.leader_epoch).map_err(|error| errors::not_served(&error))
+    let found = partition.known_epoch_end(asked.leader_epoch).map_err(|error| errors::not_served(&error))?;
+    Ok(found.map(|(epoch, end)| (partition, epoch, end)))
+}
+
+/// The end of the control batches that begin at `offset`. It is `offset` if there are none, or they are not on the local disk.
+fn after_control_batches(partition: &Partition, mut offset: i64) -> i64 {
+    let batches = partition.log().read_copy(offset, CONTROL_BYTES, i64::MAX).unwrap_or_default();
+    for batch in Batch::split_all(batches).map_while(Result::ok) {
+        if !batch.header().is_control() || batch.header().base_offset() != offset {
+            break;
+        }
+        offset = batch.header().last_offset() + 1;
+    }
+    offset
 }

@@ -22,7 +22,8 @@ fn fail_over(mirror: &Broker) {
 fn epoch_end(mirror: &Broker, epoch: i32) -> (i32, i64) {
     let partition = OffsetForLeaderPartition::default().with_leader_epoch(epoch);
     let topic = OffsetForLeaderTopic::default().with_topic(requests::topic(TOPIC)).with_partitions(vec![partition]);
-    let response = mirror.client().call(4, &OffsetForLeaderEpochRequest::default().with_topics(vec![topic]));
+    let request = OffsetForLeaderEpochRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
+    let response = mirror.client().call(4, &request);
     let found = &response.topics[0].partitions[0];
     assert_eq!(found.error_code, 0);
     (found.leader_epoch, found.end_offset)
@@ -57,7 +58,7 @@ fn a_consumer_that_is_ahead_waits_for_the_mirror_and_learns_its_end_after_a_fail
 
     fail_over(&mirror);
     requests::produce(&mut mirror.client(), TOPIC, 0, &Batch::of(["local"; 30]));
-    assert_eq!([epoch_end(&mirror, 5), epoch_end(&mirror, 6)], [(5, 80); 2]);
+    assert_eq!([epoch_end(&mirror, 5), epoch_end(&mirror, 6)], [(5, 81); 2], "the reset batch is no lost record");
     assert_eq!(fetch(&mut mirror.client(), 500).error_code, ResponseError::OffsetOutOfRange.code());
 }
 
