@@ -69,6 +69,15 @@ impl Groups {
         })
     }
 
+    /// The loaded groups that `is_wanted` selects.
+    pub(crate) fn ids(&self, is_wanted: &dyn Fn(&GroupId) -> bool) -> Vec<GroupId> {
+        let mut found = Vec::new();
+        self.shards.each_available(|shard| {
+            found.extend(shard.offsets().map(|(id, ..)| id).filter(|id| is_wanted(id)).cloned())
+        });
+        found
+    }
+
     /// The `Shard::unused_copies` of all loaded groups that have any.
     pub(crate) fn unused_copies(
         &self,

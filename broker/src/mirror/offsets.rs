@@ -239,7 +239,7 @@ impl Copier<'_> {
                 let stored = self.store((&groups, &shares), mirror, targets, is_exact, &mut report).await;
                 if is_moving && is_complete && stored.is_ok() {
                     self.publish_holds((image, mirror), &groups, targets, began_at).await;
-                    self.forward_commits(&groups, targets, &mut report).await;
+                    self.forward_commits(mirror, &groups, targets, &mut report).await;
                 }
                 stored.and(self.delete_copies(missing, targets, &mut report).await)
             }

@@ -37,7 +37,7 @@ pub(crate) struct ActiveGroup {
     pub(crate) name: Arc<str>,
     pub(crate) has_source_members: bool,
     pub(crate) has_local_members: bool,
-    /// The mirror topics in which it has offsets at the source.
+    /// The mirror topics in which it has offsets at the source. Without any, it may use all.
     pub(crate) topics: BTreeSet<Arc<str>>,
 }
 

@@ -59,7 +59,7 @@ pub struct Mirror {
     pub topics: Vec<MirrorTopic>,
 }
 
-/// A group that has offsets in mirror topics at the source.
+/// A group that has offsets in mirror topics at the source, or has none at all and so may use any topic.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct ActiveGroup {
     pub has_source_members: bool,

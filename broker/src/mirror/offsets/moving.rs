@@ -2,7 +2,7 @@
 //!
 //! # Invariants
 //!
-//! - The source wins: while a group has members there, and offsets in a topic that is not stopped, it has none here.
+//! - The source wins: while a group has members there that may use a topic that is not stopped, it has none here.
 //! - A group starts here only when its offsets are copied in full (`mirror/holds.rs`).
 //! - Local commits are copied to the source, which accepts them only while the group is empty there.
 
@@ -82,14 +82,22 @@ impl Copier<'_> {
         }
     }
 
-    /// Commits the local offsets at the source, for the groups that are empty there or have expired there.
-    pub(super) async fn forward_commits(&mut self, groups: &[SourceGroup], targets: &Targets, report: &mut Report) {
+    /// Commits the local offsets at the source, for the groups that are empty or missing there.
+    pub(super) async fn forward_commits(
+        &mut self,
+        mirror: &Mirror,
+        groups: &[SourceGroup],
+        targets: &Targets,
+        report: &mut Report,
+    ) {
         let listed: HashSet<&GroupId> = groups.iter().map(|group| &group.id).collect();
         let idle = groups.iter().filter(|group| !group.has_members);
         let idle = idle.filter_map(|it| Some((&it.id, it.offsets.as_deref().ok()?, Some(it.coordinator))));
-        let expired = self.histories.keys().filter(|id| !listed.contains(id)).map(|id| (id, &[][..], None));
+        let is_missing =
+            |id: &GroupId| mirror.matches_group(id) && !listed.contains(id) && !self.denied.contains_key(id);
+        let missing = self.broker.groups.ids(&is_missing);
         let mut calls = Vec::new();
-        for (id, at_source, coordinator) in idle.chain(expired) {
+        for (id, at_source, coordinator) in idle.chain(missing.iter().map(|id| (id, &[][..], None))) {
             let due = self.due(id, at_source, targets);
             if !due.is_empty() {
                 calls.push(self.commit_at_source(id.clone(), due, coordinator));
@@ -154,7 +162,7 @@ impl Copier<'_> {
 }
 
 fn runs_at_source(group: &SourceGroup) -> bool {
-    group.has_members && group.offsets.as_ref().is_ok_and(|offsets| !offsets.is_empty())
+    group.has_members && group.may_use_topics()
 }
 
 fn commit_request(group: &str, offsets: &[CommitOffset]) -> OffsetCommitRequest {

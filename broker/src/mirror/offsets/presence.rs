@@ -1,6 +1,5 @@
 //! Finds in which cluster each group has members, for `promote`, `describe` and `doctor`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,13 +17,11 @@ impl Copier<'_> {
     pub(super) fn active_groups(&self, groups: &[SourceGroup]) -> Vec<ActiveGroup> {
         let active = |group: &SourceGroup| {
             let (has_source_members, has_local_members) = (group.has_members, self.has_local_members(&group.id));
-            let offsets = group.offsets.as_ref().ok().filter(|_| has_source_members || has_local_members)?;
-            let topics = BTreeSet::from_iter(offsets.iter().map(|offset| offset.topic.clone()));
-            (!topics.is_empty()).then(|| ActiveGroup {
+            (group.may_use_topics() && (has_source_members || has_local_members)).then(|| ActiveGroup {
                 name: group.id.clone(),
                 has_source_members,
                 has_local_members,
-                topics,
+                topics: group.offsets.iter().flatten().map(|offset| offset.topic.clone()).collect(),
             })
         };
         groups.iter().filter_map(active).collect()

@@ -1,6 +1,6 @@
 //! Finds the clients that still use a topic at the source, from what the local brokers report. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jackdaw_protocol::messages::AlterMirrorRequest;
 use jackdaw_protocol::messages::describe_mirrors_response::DescribedMirror;
@@ -27,8 +27,10 @@ impl Conditions {
 
     /// Each reason for which a topic is in use, with the name of the topic.
     pub(super) fn obstacles<'a>(&self, reports: &'a [DescribedMirror]) -> Vec<(&'a str, String)> {
-        let (mut quiet, mut groups) = (BTreeMap::<&str, (i64, bool)>::new(), BTreeMap::<&str, Vec<&str>>::new());
+        let (mut quiet, mut groups) = (BTreeMap::<&str, (i64, bool)>::new(), BTreeMap::<&str, BTreeSet<&str>>::new());
+        let mut all = BTreeSet::new();
         for topic in reports.iter().flat_map(|mirror| &mirror.topics) {
+            all.insert(&topic.name);
             for partition in topic.partitions.iter().filter(|it| it.quiet_ms.max(0) < self.quiet_ms) {
                 let found = (partition.quiet_ms, partition.has_direct_write);
                 quiet.entry(&topic.name).and_modify(|shortest| *shortest = found.min(*shortest)).or_insert(found);
@@ -36,11 +38,13 @@ impl Conditions {
         }
         for group in reports.iter().flat_map(|mirror| &mirror.active_groups).filter(|it| it.has_source_members) {
             if !self.left_groups.iter().any(|left| pattern::matches(left, &group.name)) {
-                group.topics.iter().for_each(|topic| groups.entry(topic).or_default().push(&group.name));
+                for topic in group.topics.iter().chain(all.iter().copied().filter(|_| group.topics.is_empty())) {
+                    groups.entry(topic).or_default().insert(&group.name);
+                }
             }
         }
         let writers = quiet.into_iter().map(|(topic, found)| (topic, self.writer_reason(found)));
-        groups.into_iter().map(|(topic, names)| (topic, group_reason(names))).chain(writers).collect()
+        groups.into_iter().map(|(topic, names)| (topic, group_reason(&names))).chain(writers).collect()
     }
 
     fn writer_reason(&self, (quiet_ms, has_direct_write): (i64, bool)) -> String {
@@ -53,11 +57,10 @@ impl Conditions {
     }
 }
 
-fn group_reason(mut names: Vec<&str>) -> String {
-    names.sort_unstable();
-    let others = names.split_off(names.len().min(MAX_NAMED_GROUPS)).len();
+fn group_reason(names: &BTreeSet<&str>) -> String {
+    let others = names.len().saturating_sub(MAX_NAMED_GROUPS);
     let more = if others == 0 { String::new() } else { format!(" and {others} more") };
-    let named = Vec::from_iter(names.iter().map(|name| format!("{name:?}"))).join(", ");
+    let named = Vec::from_iter(names.iter().take(MAX_NAMED_GROUPS).map(|name| format!("{name:?}"))).join(", ");
     let subject = if names.len() == 1 { format!("group {named} has") } else { format!("groups {named}{more} have") };
     format!("{subject} members at the source: move or stop them, or pass --leave-group")
 }

@@ -66,10 +66,30 @@ pub(crate) struct SourceGroup {
     pub(crate) is_share_group: bool,
     /// Set only in a listing of groups.
     pub(crate) has_members: bool,
+    /// Whether it has no offset in any topic, so that its members may use any.
+    pub(crate) has_unknown_topics: bool,
     /// The node id of the broker that has listed it, or -1.
     pub(crate) coordinator: i32,
     /// Its offsets in the wanted topics, or the first error among them.
     pub(crate) offsets: Result<Vec<SourceOffset>, ResponseError>,
+}
+
+impl SourceGroup {
+    fn new(id: &str, offsets: Result<Vec<SourceOffset>, ResponseError>) -> SourceGroup {
+        SourceGroup {
+            id: id.into(),
+            is_share_group: false,
+            has_members: false,
+            has_unknown_topics: false,
+            coordinator: -1,
+            offsets,
+        }
+    }
+
+    /// Whether its members, in either cluster, may use one of the wanted topics.
+    pub(crate) fn may_use_topics(&self) -> bool {
+        self.offsets.as_ref().is_ok_and(|offsets| self.has_unknown_topics || !offsets.is_empty())
+    }
 }
 
 /// An offset that a group has committed at the source.
@@ -101,8 +121,9 @@ macro_rules! group {
                 }
             }
         }
-        let offsets = error.map_or(Ok(offsets), Err);
-        SourceGroup { id: $id.as_str().into(), is_share_group: false, has_members: false, coordinator: -1, offsets }
+        // A response to a request that names topics has them all, so it is never empty.
+        let has_unknown_topics = $response.topics.is_empty();
+        SourceGroup { has_unknown_topics, ..SourceGroup::new($id.as_str(), error.map_or(Ok(offsets), Err)) }
     }};
 }
 
@@ -165,7 +186,7 @@ impl SourceConnection {
                 Err(SourceError::Unsupported { .. }) => Err(ResponseError::UnsupportedVersion),
                 Err(_) => Err(ResponseError::NetworkException),
             };
-            SourceGroup { id: id.as_str().into(), is_share_group: true, has_members: false, coordinator: -1, offsets }
+            SourceGroup { is_share_group: true, ..SourceGroup::new(id, offsets) }
         };
         ids.iter().map(group).collect()
     }

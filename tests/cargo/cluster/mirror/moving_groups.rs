@@ -10,8 +10,9 @@ use jackdaw_test_support::Broker;
 use jackdaw_test_support::requests::{self, text, topic};
 
 use super::forwarding::forwarding;
-use super::offsets::{commit, committed, source, wait_committed};
-use super::support::{Destination, request};
+use super::offsets::{commit, committed, source, wait_committed, wait_not_ready};
+use super::promotion::run;
+use super::support::{Destination, options, request};
 
 pub(super) const JOIN: i32 = 0;
 pub(super) const LEAVE: i32 = -1;
@@ -102,6 +103,40 @@ fn local_commits_reach_the_source_in_both_directions_and_again_when_it_lacks_the
     target.until("the group to start", || (heartbeat(&target, JOIN).is_none()).then_some(()));
     source.client().call(2, &DeleteGroupsRequest::default().with_groups_names(vec![GroupId(text("g"))]));
     wait_committed(&source, "g", 2);
+}
+
+#[test]
+fn the_commits_of_a_group_that_began_here_reach_the_source() {
+    let (source, target) = clusters();
+    commit(target.address(), "new", 8, 0);
+    wait_committed(&source, "new", 8);
+}
+
+#[test]
+fn forwarding_needs_a_confirmation_if_earlier_local_commits_would_reach_the_source() {
+    let (source, target) = (source(), options().start());
+    commit(source.address(), "g", 4, -1);
+    target.create_mirror(source.address(), "t");
+    wait_committed(&target, "g", 4);
+    commit(target.address(), "g", 9, 0);
+    target.until("the group to be skipped", || target.mirror()?.skipped_groups.pop());
+    let (_, errors) = run(&target, "alter old --forward", 2);
+    assert!(errors.contains("its offsets here will replace the source's"), "{errors}");
+    assert!(!target.mirror().unwrap().forward);
+    run(&target, "alter old --forward --yes", 0);
+    wait_committed(&source, "g", 9);
+}
+
+#[test]
+fn a_group_without_any_offset_is_held_and_prevents_the_promotion() {
+    let source = source();
+    requests::coordinator(&mut source.client(), "g");
+    assert_eq!(heartbeat(&source, JOIN), None);
+    let target = forwarding(source.address());
+    wait_not_ready(&target, "group \"g\" has members at the source");
+    assert_eq!(join_classic(&target, "g").error_code, ResponseError::UnknownMemberId.code());
+    assert_eq!(heartbeat(&source, LEAVE), None);
+    target.alter(&request("promote"));
 }
 
 #[test]

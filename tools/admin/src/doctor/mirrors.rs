@@ -71,7 +71,7 @@ fn split(mirror: &Mirror) -> Option<Finding> {
     let summary = format!("has groups with members in both clusters: {}", pattern::some(&names));
     let topics = pattern::some(&Vec::from_iter(group.topics.iter().map(String::as_str)));
     let finding = finding(mirror, Severity::Warning, "mirror-group-in-both", &summary)
-        .with_evidence(format!("{first} has offsets in {topics}"))
+        .with_evidence(format!("{first} has offsets in {}", if topics.is_empty() { "no topic" } else { &topics }))
         .with_consequence("Each cluster assigns all partitions, so records are consumed twice.")
         .with_fix("Stop the members in one cluster. If the two are separate applications, rename one group.");
     Some(finding)

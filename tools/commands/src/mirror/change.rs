@@ -59,9 +59,10 @@ impl<'a> Order<'a> {
     }
 
     /// Whether to ask first. Only a change that can be undone needs no `--yes` in a script.
-    fn needs_confirmation(&self) -> bool {
+    fn needs_confirmation(&self, mirror: &Mirror) -> bool {
         let is_reversible = match self.change.action {
-            Action::Create | Action::Alter | Action::Pause | Action::Resume => !self.change.settings.failback,
+            Action::Create | Action::Pause | Action::Resume => !self.change.settings.failback,
+            Action::Alter => losses::of_forwarding(&self.change, mirror).is_empty(),
             Action::Delete | Action::Promote | Action::Failover | Action::Rewind => false,
         };
         !self.confirmation.yes && (!is_reversible || output::is_interactive())
@@ -116,7 +117,7 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
         }
     }
 
-    let is_previewed = order.confirmation.dry_run || order.needs_confirmation();
+    let is_previewed = order.confirmation.dry_run || order.needs_confirmation(&mirror);
     if is_previewed {
         let effect = send(client, &order, &mut mirror, true).await?;
         show(&order, &effect, &mirror, report)?;

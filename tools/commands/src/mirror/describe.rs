@@ -114,8 +114,10 @@ fn print_clients(mirror: &Mirror) -> Result<(), CliError> {
     if !written.is_empty() {
         output::field("written   ", format!("{}: at the source, in the last minute", pattern::some(&written)))?;
     }
-    let groups =
-        mirror.active_groups.iter().filter(|(_, it)| it.topics.iter().any(|name| mirror.topic(name).is_some()));
+    let groups = mirror
+        .active_groups
+        .iter()
+        .filter(|(_, it)| it.topics.is_empty() || it.topics.iter().any(|name| mirror.topic(name).is_some()));
     let mut groups = Vec::from_iter(groups);
     groups.sort_by_key(|(_, it)| (!it.has_source_members, !it.has_local_members));
     for (name, group) in groups.iter().take(MAX_SKIPPED) {

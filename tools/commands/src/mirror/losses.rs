@@ -1,4 +1,5 @@
-//! Lists what a promotion, a failover, a failback or a rewind leaves behind or deletes, from the mirror's state before it.
+//! Lists what a promotion, a failover, a failback, a rewind or the start of forwarding leaves behind or replaces, from the
+//! mirror's state before it.
 
 use std::collections::HashSet;
 
@@ -54,6 +55,7 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
         Action::Create if change.settings.failback => return vec![of_failback()],
         Action::Failover => of_failover(mirror, others, &topics, change.topics.is_empty()),
         Action::Promote => Vec::new(),
+        Action::Alter => return of_forwarding(change, mirror),
         _ => return Vec::new(),
     };
     let shown: HashSet<&String> = effect.topics.iter().filter_map(|it| it.warning.as_ref()).collect();
@@ -71,6 +73,19 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
         ..Loss::new("group_skipped", format!("group {group}: {reason}"))
     }));
     losses
+}
+
+/// A group may have moved here on purpose, or someone has tried the copy under its name. Only the operator knows.
+pub(super) fn of_forwarding(change: &Change<'_>, mirror: &Mirror) -> Vec<Loss> {
+    let starts = change.settings.forward == Some(true) && !mirror.forward;
+    let loss = |(group, reason): (&String, &String)| {
+        let message = format!(
+            "group {group}: {reason}; its offsets here will replace the source's. If they are from a test, first stop it and \
+             run `jackdaw group delete`"
+        );
+        Loss { group: Some(group.clone()), ..Loss::new("offsets_replaced", message) }
+    };
+    mirror.skipped_groups.iter().filter(|_| starts).map(loss).collect()
 }
 
 fn of_failback() -> Loss {

@@ -104,7 +104,10 @@ impl Readiness {
         let problem = effect.rejection.as_ref().filter(|_| problems.is_empty()).map(ToString::to_string);
         let mut groups = BTreeMap::<&str, Vec<String>>::new();
         for (name, group) in mirror.active_groups.iter().filter(|(_, it)| it.has_source_members) {
-            group.topics.iter().for_each(|topic| groups.entry(topic).or_default().push(name.clone()));
+            for topic in group.topics.iter().chain(topics.iter().map(|it| &it.name).filter(|_| group.topics.is_empty()))
+            {
+                groups.entry(topic).or_default().push(name.clone());
+            }
         }
         let of_topic = |topic: &MirrorTopic, problem| TopicReadiness {
             name: topic.name.clone(),
