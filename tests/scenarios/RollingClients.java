@@ -32,6 +32,11 @@ public record RollingClients(String id, String bootstrap, List<String> topics, S
                 running.remove(words[1]);
                 continue;
             }
+            if (words[0].equals("kill")) {
+                String prefix = words[1] + "-StreamThread";
+                Thread.getAllStackTraces().keySet().stream().filter(it -> it.getName().startsWith(prefix)).forEach(Thread::interrupt);
+                continue;
+            }
             running.add(words[1]);
             var instance = new RollingClients(words[1], words[2], List.of(words[3].split(",")), words[4], words[5]);
             new Thread(() -> instance.run(words[0], args[0]), words[1]).start();

@@ -6,7 +6,7 @@ One process for each client library runs all its instances. It reads commands an
     consume ID BOOTSTRAP TOPICS PROTOCOL GROUP  join a group, with automatic commits
     count ID BOOTSTRAP TOPICS PROTOCOL GROUP    run Kafka Streams, which counts the records by the second in their values
     stop ID                                     flush or commit, and close
-    kill ID                                     abandon the requests of a stopped group member; only franz-go needs this
+    kill ID                                     end a stopped member of franz-go or Streams that does not close
 
     ack ID TOPIC PARTITION OFFSET VALUE
     read ID TOPIC PARTITION OFFSET
@@ -32,8 +32,8 @@ from rolling_clusters import ROOT, TIMEOUT, Cluster, Position, Processes
 
 TOPICS = ["orders", "payments"]
 PARTITIONS = 3
-# The seconds after which an orchestrator kills an instance that it has stopped.
-GRACE_PERIOD = 5
+# The seconds after which a stopped instance is killed: one that is known not to close, and any other.
+SHORT_GRACE_PERIOD, GRACE_PERIOD = 5, 45
 
 
 class Value(NamedTuple):
@@ -128,6 +128,8 @@ class Application:
         self.instances: list[Instance] = []
         self.started = 0
         self.errors: list[Event] = []
+        # The instances that should have closed, and were killed.
+        self.unclosed: list[str] = []
         # The periods of faults and of a group's rollback, in which the design allows errors and repeated records.
         self.disturbances: list[tuple[float, float]] = []
 
@@ -144,8 +146,10 @@ class Application:
 
     def stop_instance(self, instance: Instance, may_kill: bool = False) -> None:
         self.library.send("stop", instance.name)
-        if may_kill and not instance.stopped.wait(GRACE_PERIOD):
+        if not instance.stopped.wait(SHORT_GRACE_PERIOD if may_kill else GRACE_PERIOD):
             self.library.send("kill", instance.name)
+            if not may_kill:
+                self.unclosed.append(instance.name)
         self.wait_until(f"{instance.name} has stopped", instance.stopped.is_set)
         self.instances.remove(instance)
 

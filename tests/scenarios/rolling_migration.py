@@ -270,8 +270,8 @@ class Migration:
             for old in olds:
                 consumer.wait_until_active(consumer.start_instance(self.kafka))
                 consumer.wait_until("the source wins", lambda: all(time.time() - it.active_at > 5 for it in olds))
-                # While a classic member is held, franz-go repeats JoinGroup and does not notice that it is closed.
-                consumer.stop_instance(old, may_kill=consumer.name == "franz-go-classic")
+                # In the classic protocol, franz-go and Streams close only after their join, which is held here.
+                consumer.stop_instance(old, may_kill=consumer.name in ("franz-go-classic", "count-classic"))
             self.catch_up(consumer)
         if isinstance(consumer, Group):
             repeats = [position for event, position in consumer.repeats if event.time > started]
@@ -411,9 +411,9 @@ class Migration:
         )
         self.check("the promotion causes no client error", errors)
         self.check("the promotion causes no duplicate [INTEGRITY]", duplicates)
-        # A busy host slows each of the promotion's several round trips as much as it slows a write.
-        limit = MAX_PAUSE + 4 * max(usual - 0.1, 0)
-        self.check(f"the promotion pauses the writes for less than {limit:.1f} s", [pause] if pause >= limit else [])
+        self.check(
+            f"the promotion pauses the writes for less than {MAX_PAUSE} s", [pause] if pause >= MAX_PAUSE else []
+        )
 
     # Results
 
@@ -467,6 +467,8 @@ class Migration:
             self.check(f"{consumer.name} repeats records only in faults and rollbacks", consumer.repeated(records))
         errors = [error for it in self.applications for error in it.errors if not it.is_disturbed(error.time)]
         self.check("the applications get errors only in faults and rollbacks", errors)
+        stopped = [*self.applications, self.forgotten_producer, self.forgotten_group, self.rejected_producer]
+        self.check("the stopped instances close", [name for it in stopped for name in it.unclosed])
         logs = self.processes.logs.glob("node-*.log")
         self.check("no node panicked", [it.name for it in logs if "panicked" in it.read_text()])
 

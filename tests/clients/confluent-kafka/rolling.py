@@ -64,6 +64,6 @@ instances: dict[str, Instance] = {}
 for words in map(str.split, sys.stdin):
     if words[0] == "stop":
         instances[words[1]].is_running = False
-    else:
+    elif words[0] != "kill":
         instances[words[1]] = Instance(*words)
         instances[words[1]].start()
