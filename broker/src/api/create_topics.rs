@@ -36,10 +36,11 @@ impl Handler for CreateTopicsRequest {
         let (once, twice): (Vec<_>, Vec<_>) = self.topics.into_iter().partition(|topic| mentions[&topic.name] == 1);
         let (mut once, denied): (Vec<_>, Vec<_>) =
             once.into_iter().partition(|topic| ctx.is_allowed_here_or_everywhere(Operation::Create, &topic.name));
-        let (mut share, mut over_share) = (MetadataShare::of(ctx), Vec::new());
+        let (mut share, mut rejected) = (MetadataShare::of(ctx), Vec::new());
         once.retain(|topic| {
-            let Err(failure) = share.reserve_topic(command(topic)) else { return true };
-            over_share.push(failed(topic.name.clone(), failure));
+            let checked = check_mirrors(&topic.name, ctx).and_then(|()| share.reserve_topic(command(topic)));
+            let Err(failure) = checked else { return true };
+            rejected.push(failed(topic.name.clone(), failure));
             false
         });
         let mut quota = MutationQuota::of(ctx, REFUSED_SINCE);
@@ -69,7 +70,7 @@ impl Handler for CreateTopicsRequest {
         let mut topics: Vec<_> = once.into_iter().zip(outcomes).map(answer).collect();
         topics.extend(denied.into_iter().map(|topic| failed(topic.name, errors::denied(ResourceType::Topic))));
         topics.extend(over_quota.into_iter().map(|topic| failed(topic.name, MutationQuota::failure())));
-        topics.extend(over_share);
+        topics.extend(rejected);
         topics.extend(duplicates(twice));
         for topic in &mut topics {
             match ctx.api_version {
@@ -87,6 +88,15 @@ impl Forwarded for CreateTopicsRequest {
         let failure = Failure::with(error, message.to_owned());
         let topics = self.topics.into_iter().map(|topic| failed(topic.name, failure.clone())).collect();
         CreateTopicsResponse::default().with_topics(topics)
+    }
+}
+
+/// An existing topic gets TOPIC_ALREADY_EXISTS, which applications that declare their topics expect.
+fn check_mirrors(name: &str, ctx: &Context<'_>) -> Result<(), Failure> {
+    let image = ctx.broker.topics.image();
+    match image.mirrors.exclusive_reservation(name).filter(|_| image.topic(name).is_none()) {
+        Some(reason) => Err(Failure::with(ResponseError::PolicyViolation, reason)),
+        None => Ok(()),
     }
 }
 

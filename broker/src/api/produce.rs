@@ -550,7 +550,7 @@ fn check_forwarded(ctx: &Context<'_>, partition: &Partition, records: Option<&By
         return header.map_or(Ok(()), |header| forwarding::check_batch(&image, partition, &header));
     }
     Err(match read_only::check_writable(&image, partition.topic_id()) {
-        Err(error) if !error.is_stopping => errors::read_only(&error),
+        Err(error) if !error.is_stopping => Failure::with(ResponseError::PolicyViolation, error.for_producers()),
         _ => Failure::with(ResponseError::NotLeaderOrFollower, "the mirror topic is changing its state: retry"),
     })
 }

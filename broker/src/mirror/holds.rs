@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use jackdaw_broker_core::group::GroupId;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
@@ -18,6 +17,8 @@ use crate::coordinator::Groups;
 
 /// A join counts as a first attempt after this time without one. Clients retry sooner.
 const ATTEMPTS_END: Duration = Duration::from_secs(10);
+/// A group that has waited this long is logged, because no client reports its wait.
+const LOG_AFTER: Duration = Duration::from_secs(10);
 
 /// The groups that wait on this coordinator, and the latest readings.
 #[derive(Default)]
@@ -47,9 +48,8 @@ impl Holds {
         now: Duration,
     ) -> Result<(), String> {
         let mirrors = image.mirrors.by_name.iter();
-        let mut mirrors = mirrors
-            .filter(|(_, it)| it.forward && it.state != MirrorState::Stopped && it.matches_group(group))
-            .peekable();
+        let mut mirrors =
+            mirrors.filter(|(name, it)| it.matches_group(group) && image.mirrors.is_forwarding(name)).peekable();
         if mirrors.peek().is_none() {
             return Ok(());
         }
@@ -66,6 +66,15 @@ impl Holds {
         let holder = mirrors.find(|(name, _)| !admits(name));
         if holder.is_some() || asks_for_id {
             state.attempts.insert(key, (first, now));
+        }
+        if let Some((mirror, _)) = holder
+            && earlier.is_some_and(|(_, latest)| (latest..now).contains(&(first + LOG_AFTER)))
+        {
+            tracing::warn!(
+                mirror,
+                group,
+                "a member waits until its group has no members at the source, and the offsets are copied; see `jackdaw mirror describe`"
+            );
         }
         match holder {
             None => Ok(()),

@@ -160,7 +160,7 @@ impl Copier<'_> {
         let (image, started_at) = (broker.topics.image(), broker.clock.monotonic());
         let targets = targets(&image, name);
         let with_groups = image.mirrors.get(name).filter(|mirror| !mirror.group_patterns.is_empty());
-        let mirror = with_groups.filter(|it| !targets.is_empty() || (it.forward && it.state != MirrorState::Stopped));
+        let mirror = with_groups.filter(|_| !targets.is_empty() || image.mirrors.is_forwarding(name));
         broker.mirror_holds.expire(&image, started_at);
         if mirror.is_some() {
             create_offsets_topic(broker, &image).await;

@@ -236,7 +236,7 @@ impl Promotion {
         let owner = mirrors.topic(local.id).and_then(|topic| mirrors.get(&topic.mirror));
         owner.is_none_or(|owner| owner.source_cluster_id != mirror.source_cluster_id).then_some(
             "it matches the mirror, but is not copied because a local topic has its name: leave it out with \
-             `alter --topics`, or delete the local topic if you do not need its records",
+             '!NAME' in `alter --topics`, or delete the local topic if you do not need its records",
         )
     }
 

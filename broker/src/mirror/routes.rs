@@ -11,6 +11,7 @@ use super::source::{Source, SourceConnection};
 
 /// A connection is closed after this time without a write.
 const KEEP_IDLE: Duration = Duration::from_secs(30);
+const LOG_EVERY: Duration = Duration::from_secs(60);
 
 /// The host and port of a broker of the source.
 pub(super) type Address = (Arc<str>, u16);
@@ -21,7 +22,8 @@ pub(crate) struct MirrorRoutes(Mutex<HashMap<String, Weak<Routes>>>);
 
 impl MirrorRoutes {
     pub(super) fn open(&self, mirror: &str, source: Arc<Source>) -> Arc<Routes> {
-        let routes = Arc::new(Routes { source, leaders: Mutex::default(), idle: Mutex::default() });
+        let routes =
+            Arc::new(Routes { source, leaders: Mutex::default(), idle: Mutex::default(), logged_at: Mutex::default() });
         let mut all = self.0.lock();
         all.retain(|_, routes| routes.strong_count() > 0);
         all.insert(mirror.to_owned(), Arc::downgrade(&routes));
@@ -40,6 +42,7 @@ pub(super) struct Routes {
     leaders: Mutex<HashMap<(Uuid, i32), Address>>,
     /// With the time of their last use, on the monotonic clock.
     idle: Mutex<HashMap<Address, Vec<(SourceConnection, Duration)>>>,
+    logged_at: Mutex<Option<Duration>>,
 }
 
 impl Routes {
@@ -64,6 +67,16 @@ impl Routes {
     /// Keeps a connection that has no request in flight.
     pub(super) fn put_back(&self, address: Address, connection: SourceConnection, now: Duration) {
         self.idle.lock().entry(address).or_default().push((connection, now));
+    }
+
+    /// Limits the rate of warnings.
+    pub(super) fn may_log(&self, now: Duration) -> bool {
+        let mut logged_at = self.logged_at.lock();
+        let is_due = logged_at.is_none_or(|at| at + LOG_EVERY <= now);
+        if is_due {
+            *logged_at = Some(now);
+        }
+        is_due
     }
 
     pub(super) fn close_idle(&self, now: Duration) {

@@ -38,7 +38,7 @@ fn write(dir: &Path) {
     target.wait_for("the write", || requests::produce_bytes(client, "promoted", 0, batch().bytes()).error_code == 0);
     jackdaw(&target, "mirror promote old promoted --quiet 0s --yes");
     // A stored mirror must not connect to whatever has the source's port later.
-    jackdaw(&target, "mirror pause old");
+    jackdaw(&target, "mirror pause old --yes");
     target.kill();
 }
 

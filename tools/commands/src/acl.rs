@@ -77,7 +77,7 @@ enum AclCommand {
 }
 
 /// A rule as it is printed.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Shown {
     pub resource_type: &'static str,
     pub resource: String,

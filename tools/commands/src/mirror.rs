@@ -167,7 +167,7 @@ struct SettingsArgs {
     /// Kafka client properties for the source; they are stored in the cluster, with the stores that they name
     #[arg(long, value_name = "FILE")]
     from_config: Option<PathBuf>,
-    /// Topics to copy, as a comma-separated list of names or patterns with * and ?
+    /// Topics to copy, as a comma-separated list of names or patterns with * and ?; a leading ! leaves topics out
     #[arg(long, value_name = "PATTERN", value_delimiter = ',')]
     topics: Vec<String>,
     /// Groups whose offsets are copied, in the same form; a new mirror copies all by default

@@ -170,7 +170,24 @@ impl Mirrors {
     /// Why a topic of this name is not created automatically: it would keep the source's from being copied.
     pub fn reservation(&self, topic: &str) -> Option<String> {
         let (mirror, _) = self.by_name.iter().find(|(_, it)| !it.state.is_final() && it.matches_topic(topic))?;
-        Some(format!("it matches mirror {mirror}: create it at the source, or here with `jackdaw topic create`"))
+        let here =
+            || format!("it matches mirror {mirror}: create it at the source, or here with `jackdaw topic create`");
+        Some(self.exclusive_reservation(topic).unwrap_or_else(here))
+    }
+
+    /// Why a topic of this name is not created at all: the clients that use the source would not see it.
+    pub fn exclusive_reservation(&self, topic: &str) -> Option<String> {
+        let (mirror, _) = self.by_name.iter().find(|(name, it)| it.matches_topic(topic) && self.is_forwarding(name))?;
+        Some(format!(
+            "it matches mirror {mirror}, which forwards writes: create it at the source, or add '!{topic}' to the patterns \
+             with `jackdaw mirror alter --topics`"
+        ))
+    }
+
+    /// Whether a mirror forwards, and has a topic that is not stopped.
+    pub fn is_forwarding(&self, mirror: &str) -> bool {
+        self.get(mirror).is_some_and(|it| it.forward && it.state != MirrorState::Stopped)
+            && self.topics_of(mirror).any(|(_, topic)| topic.state != MirrorState::Stopped)
     }
 
     pub(super) fn set(&mut self, name: &str, mirror: Option<Mirror>) {
@@ -205,7 +222,9 @@ impl Mirrors {
 impl Mirror {
     /// Whether a source topic of that name is to be copied. Kafka's internal topics never are.
     pub fn matches_topic(&self, name: &str) -> bool {
+        let mut exclusions = self.topic_patterns.iter().filter_map(|text| text.strip_prefix('!'));
         self.topic_patterns.iter().any(|text| pattern::matches(text, name))
+            && !exclusions.any(|text| pattern::matches(text, name))
             && !names::is_internal(name)
             && ![names::CLUSTER_METADATA, REMOTE_LOG_METADATA].contains(&name)
             && !self.released.contains(name)

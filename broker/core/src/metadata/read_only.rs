@@ -21,6 +21,17 @@ pub struct ReadOnly {
     pub is_stopping: bool,
 }
 
+impl ReadOnly {
+    /// The message for a write, which has a remedy that can be undone.
+    pub fn for_producers(&self) -> String {
+        let ReadOnly { topic, mirror, .. } = self;
+        format!(
+            "Topic {topic} is a read-only copy in mirror {mirror}. Write to the source, forward writes there with \
+             `jackdaw mirror alter {mirror} --forward`, or end its copy for good with `jackdaw mirror promote {mirror} {topic}`."
+        )
+    }
+}
+
 /// Checks that clients may add or delete records or partitions of the topic with that id.
 ///
 /// # Errors

@@ -42,7 +42,7 @@ async fn send(broker: &Broker, mut forwards: Vec<&mut Forward>, deadline: Durati
                 (Some(response), _) => {
                     // Its address may have come to lead to another broker.
                     is_reusable &= !ResponseError::try_from_code(response.error_code).is_some_and(is_elsewhere);
-                    translate(forward, index, response)
+                    translate(broker, forward, index, response)
                 }
                 (None, Ok(Err(error))) => Err(unavailable(&forward.mirror, &error.to_string())),
                 (None, _) => {
@@ -87,12 +87,29 @@ fn is_elsewhere(error: ResponseError) -> bool {
     matches!(error, NotLeaderOrFollower | LeaderNotAvailable | UnknownTopicOrPartition | KafkaStorageError)
 }
 
-fn translate(forward: &Forward, index: usize, response: &PartitionProduceResponse) -> Result<Appended, Failure> {
+fn translate(
+    broker: &Broker,
+    forward: &Forward,
+    index: usize,
+    response: &PartitionProduceResponse,
+) -> Result<Appended, Failure> {
     let (mirror, base_offset) = (&forward.mirror, response.base_offset);
     if let Some(error) = ResponseError::try_from_code(response.error_code) {
         let reason = errors::reason(response.error_code, response.error_message.as_deref().map(str::to_owned));
         if is_elsewhere(error) {
             return Err(unavailable(mirror, &format!("the source reports {reason}")));
+        }
+        // Clients would end on this error, although the permission is not theirs.
+        if error == ResponseError::TopicAuthorizationFailed {
+            const DENIED: &str = "its principal lacks the Write permission on the topic at the source";
+            if forward.routes.may_log(broker.clock.monotonic()) {
+                tracing::warn!(
+                    mirror,
+                    topic = &**forward.partition.topic(),
+                    "a mirror cannot forward writes: {DENIED}"
+                );
+            }
+            return Err(unavailable(mirror, DENIED));
         }
         let records = response.record_errors.iter();
         let records =

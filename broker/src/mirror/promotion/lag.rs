@@ -40,7 +40,11 @@ fn lag(index: i32, end: i64, local: Option<&DescribedMirrorPartition>, goal: Goa
     let error = local.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default();
     let is_met = |offset: i64| offset == end || (goal == Goal::Passed && offset > end);
     if !is_met(local.end_offset) {
-        Some(format!("partition {index} ends at offset {} here, and at {end} at the source{error}", local.end_offset))
+        let cause = if local.end_offset > end { ", so it is still written there, or has diverged" } else { "" };
+        Some(format!(
+            "partition {index} ends at offset {} here, and at {end} at the source{cause}{error}",
+            local.end_offset
+        ))
     } else {
         // Logs that have diverged may end at the same offset. Only a fetch detects that.
         let is_compared = is_met(local.source_high_watermark) && local.error.is_none();

@@ -10,6 +10,7 @@ use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Broker, Client, DATA_LOSS};
 
 use super::offsets::source;
+use super::promotion::run;
 use super::proxy::Proxy;
 use super::support::{Destination, create_request, options, request};
 use crate::{Producer, expected, numbered};
@@ -167,4 +168,29 @@ fn what_cannot_be_forwarded_is_rejected_with_its_remedy() {
     target.alter(&request("alter").with_forward(0));
     expect(write(numbered(10, 1)), ResponseError::PolicyViolation, "read-only");
     assert_eq!(requests::texts(&mut source.client(), "t", 0), expected(10));
+}
+
+#[test]
+fn a_permission_that_the_mirror_has_lost_is_logged_and_ends_no_producer() {
+    let source = source();
+    let proxy = Proxy::to(source.address());
+    let target = forwarding(proxy.address());
+    proxy.edit::<ProduceRequest>(|_, response| {
+        response.responses[0].partition_responses[0].error_code = ResponseError::TopicAuthorizationFailed.code();
+    });
+    let (error, message) = rejection(&target, &requests::produce_request("t", 0, -1, numbered(10, 1).bytes()));
+    assert_eq!(error, Some(ResponseError::NotEnoughReplicas), "{message}");
+    target.wait_for("the warning", || target.said().contains("lacks the Write permission"));
+}
+
+#[test]
+fn forwarding_ends_only_after_a_confirmation_and_producers_are_told_to_enable_it() {
+    let source = source();
+    let target = forwarding(source.address());
+    for command in ["pause old", "alter old --no-forward"] {
+        assert!(run(&target, command, 2).1.contains("can no longer write"));
+    }
+    run(&target, "alter old --no-forward --yes", 0);
+    let write = requests::produce_request("t", 0, -1, numbered(10, 1).bytes());
+    target.until("the advice", || rejection(&target, &write).1.contains("alter old --forward").then_some(()));
 }

@@ -128,6 +128,25 @@ fn forwarding_needs_a_confirmation_if_earlier_local_commits_would_reach_the_sour
 }
 
 #[test]
+fn a_group_needs_no_source_once_all_topics_are_promoted_by_name() {
+    let (mut source, target) = clusters();
+    target.alter(&request("promote").with_topics(vec![topic("t")]));
+    target.wait_state("t", "stopped");
+    source.kill();
+    assert_eq!(heartbeat(&target, JOIN), None);
+}
+
+#[test]
+fn a_long_wait_is_logged() {
+    let (source, target) = clusters();
+    assert_eq!(heartbeat(&source, JOIN), None);
+    target.until("the warning", || {
+        assert_eq!(heartbeat(&target, JOIN), Some(ResponseError::CoordinatorLoadInProgress));
+        target.said().contains("a member waits").then_some(())
+    });
+}
+
+#[test]
 fn a_group_without_any_offset_is_held_and_prevents_the_promotion() {
     let source = source();
     requests::coordinator(&mut source.client(), "g");

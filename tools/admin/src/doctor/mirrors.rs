@@ -112,9 +112,10 @@ fn unreachable(mirror: &Mirror) -> Option<Finding> {
     let of_poll = mirror.poll_error.clone().filter(|_| mirror.is(MirrorState::Mirroring));
     let evidence = of_poll.or_else(|| topics(mirror, is_silent).map(|(first, _)| problem(first)))?;
     let summary = format!("cannot read from its source {}", mirror.bootstrap_servers.join(","));
+    let effect = if mirror.forward { "Forwarded writes and starting groups wait" } else { "The mirror falls behind" };
     let finding = finding(mirror, Severity::Critical, "mirror-source-unreachable", &summary)
         .with_evidence(evidence)
-        .with_consequence("The mirror falls behind. It continues by itself when the source responds again.")
+        .with_consequence(format!("{effect}. It continues by itself when the source responds again."))
         .with_fix("Check the source, the network and the mirror's credentials. If the source is lost, fail over.");
     Some(finding)
 }

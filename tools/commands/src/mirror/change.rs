@@ -61,8 +61,8 @@ impl<'a> Order<'a> {
     /// Whether to ask first. Only a change that can be undone needs no `--yes` in a script.
     fn needs_confirmation(&self, mirror: &Mirror) -> bool {
         let is_reversible = match self.change.action {
-            Action::Create | Action::Pause | Action::Resume => !self.change.settings.failback,
-            Action::Alter => losses::of_forwarding(&self.change, mirror).is_empty(),
+            Action::Create | Action::Resume => !self.change.settings.failback,
+            Action::Alter | Action::Pause => losses::of_forwarding(&self.change, mirror).is_empty(),
             Action::Delete | Action::Promote | Action::Failover | Action::Rewind => false,
         };
         !self.confirmation.yes && (!is_reversible || output::is_interactive())

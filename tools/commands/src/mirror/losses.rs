@@ -1,4 +1,4 @@
-//! Lists what a promotion, a failover, a failback, a rewind or the start of forwarding leaves behind or replaces, from the
+//! Lists what a promotion, a failover, a failback, a rewind or a change of forwarding leaves behind or replaces, from the
 //! mirror's state before it.
 
 use std::collections::HashSet;
@@ -55,7 +55,7 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
         Action::Create if change.settings.failback => return vec![of_failback()],
         Action::Failover => of_failover(mirror, others, &topics, change.topics.is_empty()),
         Action::Promote => Vec::new(),
-        Action::Alter => return of_forwarding(change, mirror),
+        Action::Alter | Action::Pause => return of_forwarding(change, mirror),
         _ => return Vec::new(),
     };
     let shown: HashSet<&String> = effect.topics.iter().filter_map(|it| it.warning.as_ref()).collect();
@@ -75,8 +75,13 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
     losses
 }
 
-/// A group may have moved here on purpose, or someone has tried the copy under its name. Only the operator knows.
+/// The effects of starting or ending the forwarding.
 pub(super) fn of_forwarding(change: &Change<'_>, mirror: &Mirror) -> Vec<Loss> {
+    if mirror.forward && (change.action == Action::Pause || change.settings.forward == Some(false)) {
+        let message = "the producers that use this cluster can no longer write: first move the applications back";
+        return vec![Loss::new("writes_rejected", message.to_owned())];
+    }
+    // A group may have moved here on purpose, or someone has tried the copy under its name. Only the operator knows.
     let starts = change.settings.forward == Some(true) && !mirror.forward;
     let loss = |(group, reason): (&String, &String)| {
         let message = format!(

@@ -5,6 +5,7 @@ use std::time::Duration;
 use jackdaw_admin::mirrors::change::{self, Effect};
 use jackdaw_admin::mirrors::{Mirror, MirrorTopic};
 use jackdaw_client::{Client, human, pattern};
+use jackdaw_protocol::mirror_state::MirrorState;
 use jackdaw_terminal::output::{self, CliError};
 use tokio::time::Instant;
 
@@ -23,7 +24,8 @@ pub(super) async fn promote(
     validate_only: bool,
 ) -> Result<Effect, CliError> {
     let (started, mut is_announced) = (Instant::now(), false);
-    let quiet_ms = order.topics(mirror).iter().map(|it| it.quiet_ms().unwrap_or(0)).min().unwrap_or(0);
+    let copied = order.topics(mirror).into_iter().filter(|it| it.is(MirrorState::Mirroring));
+    let quiet_ms = copied.map(|it| it.quiet_ms().unwrap_or(0)).min().unwrap_or(i64::MAX);
     let left_ms = order.change.conditions.quiet_ms.saturating_sub(quiet_ms).max(0);
     let limit = order.timeout + Duration::from_millis(left_ms.unsigned_abs());
     loop {

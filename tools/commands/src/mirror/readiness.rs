@@ -44,6 +44,8 @@ struct Readiness {
     topics: Vec<TopicReadiness>,
     missing_users: Vec<String>,
     missing_acls: Vec<String>,
+    /// The ACLs that deny, and that only the source has. They may fence it.
+    source_denials: Vec<String>,
     differing_defaults: Vec<DifferingDefault>,
     /// The parts that could not be compared, with the reasons.
     unknown: Vec<String>,
@@ -88,7 +90,10 @@ pub(super) async fn check(
     };
     let mut readiness = Readiness::new(&mirror, &topics, &change::send(client, &change, true).await?);
     readiness.missing_users = readiness.known("users", missing_users(&source, client).await);
-    readiness.missing_acls = readiness.known("ACLs", missing_acls(&source, client).await);
+    for acl in readiness.known("ACLs", missing_acls(&source, client).await) {
+        if acl.permission == "DENY" { &mut readiness.source_denials } else { &mut readiness.missing_acls }
+            .push(acl.line());
+    }
     readiness.differing_defaults = readiness.known("defaults", differing_defaults(&source, client).await);
     if output.is_json() { output::json(&readiness) } else { readiness.print() }?;
     if !readiness.can_promote || !readiness.missing_users.is_empty() || !readiness.missing_acls.is_empty() {
@@ -155,8 +160,12 @@ impl Readiness {
         for name in &self.missing_users {
             output::field("missing  ", format!("user {name}: run `jackdaw user import` or `jackdaw user add`"))?;
         }
+        let command = if self.source_denials.is_empty() { "mirror copy-acls" } else { "acl add" };
         for acl in &self.missing_acls {
-            output::field("missing  ", format!("ACL {acl}: run `jackdaw mirror copy-acls`"))?;
+            output::field("missing  ", format!("ACL {acl}: run `jackdaw {command}`"))?;
+        }
+        for acl in &self.source_denials {
+            output::field("denial   ", format!("ACL {acl}: add it here, unless it fences the source"))?;
         }
         for DifferingDefault { name, source, local } in &self.differing_defaults {
             let [source, local] = [source, local].map(|value| value.as_deref().unwrap_or("not set"));
@@ -167,20 +176,19 @@ impl Readiness {
     }
 }
 
-/// The SCRAM users of the source that lack one of their mechanisms here.
 async fn missing_users(source: &Client, client: &Client) -> Result<Vec<String>, ClientError> {
-    let local =
-        BTreeSet::from_iter(user::credentials(client, None).await?.into_iter().map(|it| (it.user, it.mechanism)));
-    let theirs = user::credentials(source, None).await?.into_iter().map(|it| (it.user, it.mechanism));
-    Ok(theirs.filter(|it| !local.contains(it)).map(|(user, mechanism)| format!("{user} ({mechanism})")).collect())
+    let of = async |cluster| {
+        Ok::<_, ClientError>(BTreeSet::from_iter(user::credentials(cluster, None).await?.into_iter().map(|it| it.user)))
+    };
+    Ok(of(source).await?.difference(&of(client).await?).cloned().collect())
 }
 
-async fn missing_acls(source: &Client, client: &Client) -> Result<Vec<String>, ClientError> {
+async fn missing_acls(source: &Client, client: &Client) -> Result<Vec<acl::Shown>, ClientError> {
     let of = async |cluster| match acl::find(cluster, &[Filter::any()]).await {
         Err(error) if error.code() == Some(ResponseError::SecurityDisabled) => Ok(BTreeSet::new()),
         found => found,
     };
-    Ok(of(source).await?.difference(&of(client).await?).map(acl::Shown::line).collect())
+    Ok(of(source).await?.difference(&of(client).await?).cloned().collect())
 }
 
 async fn differing_defaults(source: &Client, client: &Client) -> Result<Vec<DifferingDefault>, ClientError> {

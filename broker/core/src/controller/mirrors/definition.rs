@@ -71,7 +71,13 @@ impl Definition {
         check_list("topic pattern", &mirror.topic_patterns, 1)?;
         check_list("group pattern", &mirror.group_patterns, 0)?;
         let is_legal = |character: char| character.is_ascii_alphanumeric() || "._-*?".contains(character);
-        if let Some(pattern) = mirror.topic_patterns.iter().find(|pattern| !pattern.chars().all(is_legal)) {
+        let is_valid = |pattern: &str| pattern.strip_prefix('!').unwrap_or(pattern).chars().all(is_legal);
+        if mirror.topic_patterns.iter().all(|pattern| pattern.starts_with('!')) {
+            return Err(MirrorError::Invalid(
+                "the topic patterns only leave topics out: add one that selects some, such as *".to_owned(),
+            ));
+        }
+        if let Some(pattern) = mirror.topic_patterns.iter().find(|pattern| !is_valid(pattern)) {
             return Err(MirrorError::Invalid(format!(
                 "topic pattern {pattern:?} cannot match a topic: use the characters of topic names, with * for any \
                  text and ? for one character"
