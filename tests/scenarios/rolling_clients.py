@@ -8,7 +8,7 @@ One process for each client library runs all its instances. It reads commands an
     stop ID                                     flush or commit, and close
     kill ID                                     end a stopped member of franz-go or Streams that does not close
 
-    ack ID TOPIC PARTITION OFFSET VALUE
+    ack ID TOPIC PARTITION OFFSET VALUE         OFFSET is -1 if librdkafka infers the success from that of a later batch
     read ID TOPIC PARTITION OFFSET
     count ID SECOND COUNT
     error ID TEXT                               an error that reached the application

@@ -210,7 +210,7 @@ class Migration:
         self.check_failure("--forward rejects a throttle", "mirror alter old --forward", "(--)?throttle")
         self.jackdaw.run(f"mirror copy-acls old {self.as_admin} --yes")
         self.jackdaw.run(forward)
-        self.jackdaw.run("mirror alter old --no-forward")
+        self.jackdaw.run("mirror alter old --no-forward --yes")
         time.sleep(2)  # until all nodes have applied it
         self.check_rejection("after --no-forward")
         self.jackdaw.run(forward)
@@ -424,7 +424,10 @@ class Migration:
     def check_records(self, name: str, cluster: Cluster) -> dict[Position, Value]:
         acks = self.acks()
         records = {position: Value.parse(value) for position, value in cluster.records(TOPICS).items()}
-        misplaced = [(it, records.get(it.position)) for it in acks if records.get(it.position) != it.value]
+        stored = set(records.items())
+        # After a fault, an acknowledgement may lack its offset. The record must then be in its partition.
+        stored |= {((topic, partition, -1), value) for (topic, partition, _), value in stored}
+        misplaced = [(it, records.get(it.position)) for it in acks if (it.position, it.value) not in stored]
         self.check(f"{name} has each of {len(acks)} acknowledged records at its offset [INTEGRITY]", misplaced)
         return records
 
@@ -444,6 +447,9 @@ class Migration:
                 disordered.append((topic, partition, offset, value))
             last[key] = value.sequence
         self.check(f"{producer.name} has each record once and in order [INTEGRITY]", duplicates + disordered)
+        inferred = [it for it in producer.acks if it.position[2] < 0]
+        unexplained = [it for it in inferred if not producer.is_disturbed(it.received_at)]
+        self.check(f"{producer.name} lacks offsets only in faults ({len(inferred)})", unexplained)
         acknowledged = {it.value for it in producer.acks}
         self.check(f"{producer.name} got each acknowledgement", [it for it in own if it[1] not in acknowledged])
 

@@ -28,7 +28,8 @@ class Instance(threading.Thread):
     def report_delivery(self, error: KafkaError | None, sent: Message) -> None:
         self.report_error(error)
         if not error:
-            self.report("ack", sent.topic(), sent.partition(), sent.offset(), sent.value().decode())
+            offset = -1 if sent.offset() is None else sent.offset()
+            self.report("ack", sent.topic(), sent.partition(), offset, sent.value().decode())
 
     def produce(self) -> None:
         producer = Producer(self.settings | {"enable.idempotence": self.variant == "idempotent"})
