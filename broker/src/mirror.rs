@@ -65,7 +65,7 @@ pub(crate) mod holds;
 mod late_writes;
 pub(crate) mod leaders;
 mod led;
-mod offsets;
+pub(crate) mod offsets;
 mod poller;
 pub(crate) mod promotion;
 pub(crate) mod replica;

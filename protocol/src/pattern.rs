@@ -1,5 +1,17 @@
 //! Name patterns with `*` and `?`, as the commands and mirrors use them.
 
+/// Whether `name` matches one of `patterns`, and none of those that begin with `!`.
+pub fn selects(patterns: &[String], name: &str) -> bool {
+    let (mut is_included, mut is_excluded) = (false, false);
+    for pattern in patterns {
+        match pattern.strip_prefix('!') {
+            Some(excluded) => is_excluded |= matches(excluded, name),
+            None => is_included |= matches(pattern, name),
+        }
+    }
+    is_included && !is_excluded
+}
+
 /// Whether `name` matches `pattern`: `*` stands for any text, and `?` for one byte. The time is at most proportional to the
 /// product of the two lengths.
 pub fn matches(pattern: &str, name: &str) -> bool {

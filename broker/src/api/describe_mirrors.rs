@@ -21,6 +21,7 @@ use super::shared::group::wire;
 use super::shared::response_budget::{ResponseLimit, TooLarge};
 use super::{Context, Handler, Reply};
 use crate::errors;
+use crate::mirror::offsets::local_groups;
 use crate::mirror::replica::{UNCHECKED, is_unchecked, mirror_progress};
 use crate::partition::Partition;
 use crate::topics::Registry;
@@ -40,7 +41,7 @@ impl Handler for DescribeMirrorsRequest {
         let (api_key, api_version) = (ctx.api_key, ctx.api_version);
         Reply::later(async move {
             let gathered = Gathered::for_request(&broker, &self).await;
-            let describe = move |ctx: &Context<'_>| describe(ctx, &self.names, &gathered);
+            let describe = move |ctx: &Context<'_>| describe(ctx, &self, &gathered);
             let response = Context { broker: &broker, connection: &connection, client_id: None, api_key, api_version }
                 .offload(describe);
             match response.await {
@@ -51,9 +52,13 @@ impl Handler for DescribeMirrorsRequest {
     }
 }
 
-fn describe(ctx: &Context<'_>, names: &[StrBytes], gathered: &Gathered) -> Result<DescribeMirrorsResponse, TooLarge> {
+fn describe(
+    ctx: &Context<'_>,
+    request: &DescribeMirrorsRequest,
+    gathered: &Gathered,
+) -> Result<DescribeMirrorsResponse, TooLarge> {
     let (registry, mut limit) = (ctx.broker.topics.registry(), ResponseLimit::new(ctx));
-    let (image, names) = (&registry.image, names.iter().map(StrBytes::as_str).collect::<HashSet<_>>());
+    let (image, names) = (&registry.image, request.names.iter().map(StrBytes::as_str).collect::<HashSet<_>>());
     let (mut mirrors, now_ms) = (Vec::new(), ctx.broker.clock.now_ms());
     for (name, stored) in image.mirrors.by_name.iter() {
         if !names.is_empty() && !names.contains(name.as_str()) {
@@ -65,7 +70,10 @@ fn describe(ctx: &Context<'_>, names: &[StrBytes], gathered: &Gathered) -> Resul
         topics.sort_unstable_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
         let status = gathered.status(ctx.broker, name);
         status::add_warnings(&mut topics, &status);
-        mirrors.push(limit.admit(|| status::with_status(mirror(name, stored), &status, ctx))?.with_topics(topics));
+        let mut groups = if request.wants_local_groups { local_groups(ctx.broker, image, name) } else { Vec::new() };
+        groups.retain(|group| ctx.would_be_allowed(Operation::Describe, ResourceType::Group, group));
+        let described = || mirror(name, stored).with_local_groups(groups.iter().map(|group| wire(group)).collect());
+        mirrors.push(limit.admit(|| status::with_status(described(), &status, ctx))?.with_topics(topics));
     }
     Ok(DescribeMirrorsResponse::default()
         .with_node_id(ctx.broker.node_id())

@@ -7,6 +7,7 @@ use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::group::records::Record;
 use jackdaw_broker_core::group::shard::{CommitOffset, CopyHistory, FetchedOffset, MirroredOffset, NotCopied};
 use jackdaw_broker_core::group::{GroupError, GroupId};
+use uuid::Uuid;
 
 use super::groups::Groups;
 use super::outcome::Outcome;
@@ -74,6 +75,17 @@ impl Groups {
         let mut found = Vec::new();
         self.shards.each_available(|shard| {
             found.extend(shard.offsets().map(|(id, ..)| id).filter(|id| is_wanted(id)).cloned())
+        });
+        found
+    }
+
+    /// The loaded groups whose offsets would be committed at a source that lacks them. `topic` is as for
+    /// `Shard::offsets_to_forward`.
+    pub(crate) fn with_offsets_to_forward(&self, topic: &dyn Fn(&str) -> Option<(Uuid, i64)>) -> Vec<GroupId> {
+        let (mut found, history) = (Vec::new(), CopyHistory::default());
+        self.shards.each_available(|shard| {
+            let has_any = |id: &&GroupId| !shard.offsets_to_forward(id, topic, &|_, _| None, &history).is_empty();
+            found.extend(shard.offsets().map(|(id, ..)| id).filter(has_any).cloned());
         });
         found
     }

@@ -451,6 +451,13 @@ fn targets(image: &Image, mirror: &str) -> Targets {
     targets_in(image, mirror, MirrorState::Mirroring)
 }
 
+/// The groups of this node's coordinator whose offsets forwarding would copy to the source, if the mirror selected them.
+pub(crate) fn local_groups(broker: &Broker, image: &Image, mirror: &str) -> Vec<GroupId> {
+    let states = [MirrorState::Mirroring, MirrorState::Paused, MirrorState::Failed, MirrorState::Rewinding];
+    let targets: Targets = states.into_iter().flat_map(|state| targets_in(image, mirror, state)).collect();
+    broker.groups.with_offsets_to_forward(&|name| targets.get(name).map(|target| (target.id, target.since_ms)))
+}
+
 fn targets_in(image: &Image, mirror: &str, state: MirrorState) -> Targets {
     // Only a failback finds earlier commits. A rewind alone must not move a group that consumes here to the source's offset.
     let is_failback = image.mirrors.get(mirror).is_some_and(|mirror| mirror.failback);
@@ -468,7 +475,7 @@ fn local_leaders(broker: &Broker) -> Leaders<'_> {
 
 /// The groups that a mirror selects without a wildcard.
 fn named_groups(mirror: &Mirror) -> impl Iterator<Item = &str> {
-    mirror.group_patterns.iter().map(String::as_str).filter(|pattern| !pattern.contains(['*', '?']))
+    mirror.group_patterns.iter().map(String::as_str).filter(|it| !it.contains(['*', '?']) && !it.starts_with('!'))
 }
 
 fn coordinates(image: &Image, node: i32, group: &str) -> bool {

@@ -84,6 +84,8 @@ api! {
             left_groups: Vec<StrBytes> [tag 0],
             /// Between brokers: the topics whose forwarded writes the node completes before it responds. It delays further ones.
             delay_writes_of: Vec<TopicName> [tag 1],
+            /// Whether the response has `local_groups`.
+            wants_local_groups: bool [tag 2],
         }
     }
     response 0..=0 {
@@ -124,6 +126,8 @@ api! {
             /// The groups of this node's coordinator that have offsets in those topics at the source, and members in either cluster.
             active_groups: Vec<ActiveGroup> [tag 0],
             forward: bool [tag 1],
+            /// The groups of this node's coordinator that have committed or consume here, in topics that are not stopped.
+            local_groups: Vec<StrBytes> [tag 2],
         }
         pub struct ActiveGroup {
             name: StrBytes,

@@ -319,7 +319,19 @@ pub async fn describe(client: &Client, names: &[&str]) -> Result<Mirrors, Client
     gather(&Survey::new(client), &client.nodes().await?, names).await
 }
 
-/// The same from these brokers. It fails if none responds.
+/// The groups that have committed or consume in this cluster, in the topics of a mirror that are not stopped. It fails unless
+/// every broker responds.
+pub async fn local_groups(client: &Client, name: &str) -> Result<BTreeSet<String>, ClientError> {
+    let request = DescribeMirrorsRequest::default().with_names(vec![text(name)]).with_wants_local_groups(true);
+    let mut groups = BTreeSet::new();
+    for (_, response) in Survey::new(client).send_to_each(&client.nodes().await?, &request).await {
+        let mirrors = response.and_then(checked)?.mirrors;
+        groups.extend(mirrors.iter().flat_map(|mirror| &mirror.local_groups).map(ToString::to_string));
+    }
+    Ok(groups)
+}
+
+/// [`describe`] from these brokers. It fails if none responds.
 pub(crate) async fn gather(survey: &Survey<'_>, brokers: &[i32], names: &[&str]) -> Result<Mirrors, ClientError> {
     let request = DescribeMirrorsRequest::default().with_names(names.iter().map(|name| text(name)).collect());
     let (mut responses, mut unknown) = (Vec::new(), Vec::new());

@@ -100,7 +100,7 @@ enum MirrorCommand {
     ///
     /// Lists each topic's last write and groups at the source, the missing users and ACLs, and the broker defaults that
     /// differ. The exit code is 0 only if promote would succeed and no user or ACL is missing, and 3 if that is so but a
-    /// part could not be compared.
+    /// part could not be compared, or only the source has a DENY.
     Check {
         #[command(flatten)]
         selection: Selection,

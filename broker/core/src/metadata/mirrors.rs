@@ -222,9 +222,7 @@ impl Mirrors {
 impl Mirror {
     /// Whether a source topic of that name is to be copied. Kafka's internal topics never are.
     pub fn matches_topic(&self, name: &str) -> bool {
-        let mut exclusions = self.topic_patterns.iter().filter_map(|text| text.strip_prefix('!'));
-        self.topic_patterns.iter().any(|text| pattern::matches(text, name))
-            && !exclusions.any(|text| pattern::matches(text, name))
+        pattern::selects(&self.topic_patterns, name)
             && !names::is_internal(name)
             && ![names::CLUSTER_METADATA, REMOTE_LOG_METADATA].contains(&name)
             && !self.released.contains(name)
@@ -232,7 +230,7 @@ impl Mirror {
 
     /// Whether the offsets of a source group of that name are to be copied.
     pub fn matches_group(&self, name: &str) -> bool {
-        self.group_patterns.iter().any(|text| pattern::matches(text, name))
+        pattern::selects(&self.group_patterns, name)
     }
 }
 

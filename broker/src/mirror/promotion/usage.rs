@@ -9,6 +9,9 @@ use jackdaw_protocol::pattern;
 /// The most groups that the reason of one topic names.
 const MAX_NAMED_GROUPS: usize = 10;
 
+/// A group's name, and whether its topics are unknown.
+type Group<'a> = (&'a str, bool);
+
 /// The use of the source that a promotion accepts.
 pub(crate) struct Conditions {
     /// For how long each partition must have had no direct write.
@@ -27,7 +30,8 @@ impl Conditions {
 
     /// Each reason for which a topic is in use, with the name of the topic.
     pub(super) fn obstacles<'a>(&self, reports: &'a [DescribedMirror]) -> Vec<(&'a str, String)> {
-        let (mut quiet, mut groups) = (BTreeMap::<&str, (i64, bool)>::new(), BTreeMap::<&str, BTreeSet<&str>>::new());
+        let (mut quiet, mut groups) =
+            (BTreeMap::<&str, (i64, bool)>::new(), BTreeMap::<&str, BTreeSet<Group<'_>>>::new());
         let mut all = BTreeSet::new();
         for topic in reports.iter().flat_map(|mirror| &mirror.topics) {
             all.insert(&topic.name);
@@ -39,7 +43,7 @@ impl Conditions {
         for group in reports.iter().flat_map(|mirror| &mirror.active_groups).filter(|it| it.has_source_members) {
             if !self.left_groups.iter().any(|left| pattern::matches(left, &group.name)) {
                 for topic in group.topics.iter().chain(all.iter().copied().filter(|_| group.topics.is_empty())) {
-                    groups.entry(topic).or_default().insert(&group.name);
+                    groups.entry(topic).or_default().insert((&group.name, group.topics.is_empty()));
                 }
             }
         }
@@ -57,10 +61,14 @@ impl Conditions {
     }
 }
 
-fn group_reason(names: &BTreeSet<&str>) -> String {
+fn group_reason(names: &BTreeSet<Group<'_>>) -> String {
     let others = names.len().saturating_sub(MAX_NAMED_GROUPS);
     let more = if others == 0 { String::new() } else { format!(" and {others} more") };
-    let named = Vec::from_iter(names.iter().take(MAX_NAMED_GROUPS).map(|name| format!("{name:?}"))).join(", ");
+    let named = Vec::from_iter(names.iter().take(MAX_NAMED_GROUPS).map(|(name, _)| format!("{name:?}"))).join(", ");
     let subject = if names.len() == 1 { format!("group {named} has") } else { format!("groups {named}{more} have") };
-    format!("{subject} members at the source: move or stop them, or pass --leave-group")
+    let why = match names.iter().any(|(_, has_unknown_topics)| *has_unknown_topics) {
+        true => " (a group without offsets, such as Connect's workers, counts for every topic)",
+        false => "",
+    };
+    format!("{subject} members at the source{why}: move or stop them, or pass --leave-group")
 }

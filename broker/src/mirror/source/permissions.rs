@@ -19,7 +19,8 @@ impl Source {
     /// The problem and its fix, if ListGroups may omit groups that the mirror's wildcards select. It omits none with Describe on
     /// the cluster. Otherwise the principal needs Describe on a group that matches and does not exist.
     pub(crate) async fn hidden_groups(&self, mirror: &Mirror) -> Result<Option<String>, SourceError> {
-        let (wildcards, random) = (mirror.group_patterns.iter().filter(|it| it.contains(['*', '?'])), Uuid::new_v4());
+        let wildcards = mirror.group_patterns.iter().filter(|it| it.contains(['*', '?']) && !it.starts_with('!'));
+        let random = Uuid::new_v4();
         let names = Vec::from_iter(wildcards.map(|it| it.replace('?', "_").replace('*', &random.to_string())));
         if names.is_empty() {
             return Ok(None);

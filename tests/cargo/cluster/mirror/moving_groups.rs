@@ -137,6 +137,26 @@ fn a_group_needs_no_source_once_all_topics_are_promoted_by_name() {
 }
 
 #[test]
+fn forwarding_names_each_group_that_has_committed_here_also_if_the_source_lacks_it_or_the_mirror_is_paused() {
+    let (source, target) = (source(), options().start());
+    commit(source.address(), "copied", 4, -1);
+    target.create_mirror(source.address(), "t");
+    wait_committed(&target, "copied", 4);
+    commit(target.address(), "test-1", 9, 0);
+    run(&target, "pause old", 0);
+    let (_, errors) = run(&target, "alter old --forward", 2);
+    assert!(errors.contains("group test-1: its offsets here") && !errors.contains("group copied"), "{errors}");
+
+    run(&target, "resume old", 0);
+    run(&target, "alter old --forward --groups *,!test-*", 0);
+    commit(target.address(), "copied", 6, 0);
+    wait_committed(&source, "copied", 6);
+    assert_eq!(committed(&source, "test-1"), None);
+    let (_, errors) = run(&target, "alter old --groups *", 2);
+    assert!(errors.contains("group test-1: its offsets here") && !errors.contains("group copied"), "{errors}");
+}
+
+#[test]
 fn a_long_wait_is_logged() {
     let (source, target) = clusters();
     assert_eq!(heartbeat(&source, JOIN), None);
@@ -152,7 +172,7 @@ fn a_group_without_any_offset_is_held_and_prevents_the_promotion() {
     requests::coordinator(&mut source.client(), "g");
     assert_eq!(heartbeat(&source, JOIN), None);
     let target = forwarding(source.address());
-    wait_not_ready(&target, "group \"g\" has members at the source");
+    wait_not_ready(&target, "group \"g\" has members at the source (a group without offsets");
     assert_eq!(join_classic(&target, "g").error_code, ResponseError::UnknownMemberId.code());
     assert_eq!(heartbeat(&source, LEAVE), None);
     target.alter(&request("promote"));

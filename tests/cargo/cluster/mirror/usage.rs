@@ -70,14 +70,17 @@ fn a_matching_topic_is_created_at_the_source_unless_a_pattern_leaves_it_out() {
 }
 
 #[test]
-fn the_check_fails_for_a_missing_user_or_permission_and_not_for_a_fence() {
+fn the_check_fails_for_a_missing_user_or_permission_and_is_undecided_about_a_denial() {
     let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     let [source, target] =
         [(); 2].map(|()| options().set(authorizer.0, authorizer.1).set("super.users", "User:ANONYMOUS").start());
     let allow = "acl add --allow-principal User:shop --operation write --topic *";
-    for line in
-        ["topic create t", "user add shop", allow, "acl add --deny-principal User:shop --operation write --topic t"]
-    {
+    for line in [
+        "topic create t",
+        "user add shop --mechanism SCRAM-SHA-256",
+        allow,
+        "acl add --deny-principal User:shop --operation write --topic t",
+    ] {
         jackdaw(&source, line).expect(0);
     }
     target.create_mirror(source.address(), "t");
@@ -89,6 +92,8 @@ fn the_check_fails_for_a_missing_user_or_permission_and_not_for_a_fence() {
     for line in ["user add shop --mechanism SCRAM-SHA-512", allow] {
         jackdaw(&target, line).expect(0);
     }
-    let (report, _) = run(&target, "check old --quiet 0s", 0);
+    assert!(run(&target, "check old --quiet 0s", 1).0.contains("user shop, with a mechanism"));
+    jackdaw(&target, "user add shop --mechanism SCRAM-SHA-256").expect(0);
+    let (report, _) = run(&target, "check old --quiet 0s", 3);
     assert!(report.contains("unless it fences the source"), "{report}");
 }

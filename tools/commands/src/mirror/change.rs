@@ -7,6 +7,7 @@ use jackdaw_admin::mirrors::change::{self, Action, Change, Conditions, Effect, S
 use jackdaw_admin::mirrors::{self, Mirror, MirrorTopic};
 use jackdaw_client::{Client, escape, pattern};
 use jackdaw_protocol::mirror_state::{Cause, MirrorState};
+use jackdaw_protocol::pattern::selects;
 use jackdaw_terminal::output::{self, CliError, Confirmation};
 use jackdaw_terminal::report::Report;
 use serde::Serialize;
@@ -29,6 +30,8 @@ pub(super) struct Order<'a> {
     pub(super) timeout: Duration,
     /// For a failover, the other mirrors of the same source.
     others: Vec<Mirror>,
+    /// The groups whose earlier commits in this cluster the change would send to the source.
+    forwarded_groups: Vec<String>,
 }
 
 impl<'a> Order<'a> {
@@ -38,6 +41,7 @@ impl<'a> Order<'a> {
             confirmation,
             timeout: Duration::ZERO,
             others: Vec::new(),
+            forwarded_groups: Vec::new(),
         }
     }
 
@@ -50,6 +54,7 @@ impl<'a> Order<'a> {
             confirmation: target.confirmation,
             timeout: Duration::from_millis(timeout_ms.unsigned_abs()),
             others: Vec::new(),
+            forwarded_groups: Vec::new(),
         }
     }
 
@@ -62,10 +67,16 @@ impl<'a> Order<'a> {
     fn needs_confirmation(&self, mirror: &Mirror) -> bool {
         let is_reversible = match self.change.action {
             Action::Create | Action::Resume => !self.change.settings.failback,
-            Action::Alter | Action::Pause => losses::of_forwarding(&self.change, mirror).is_empty(),
+            Action::Alter | Action::Pause => self.losses(&Effect::default(), mirror).is_empty(),
             Action::Delete | Action::Promote | Action::Failover | Action::Rewind => false,
         };
         !self.confirmation.yes && (!is_reversible || output::is_interactive())
+    }
+
+    fn losses(&self, effect: &Effect, mirror: &Mirror) -> Vec<Loss> {
+        let mut losses = losses::of(&self.change, effect, mirror, &self.others);
+        losses.extend(self.forwarded_groups.iter().map(|group| losses::of_forwarded_group(group)));
+        losses
     }
 
     /// The mirror's topics that the change is for.
@@ -104,6 +115,9 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
     if action == Action::Failover {
         order.others = mirrors::describe(client, &[]).await?.mirrors;
         order.others.retain(|it| it.name != name && it.source_cluster_id == mirror.source_cluster_id);
+    }
+    if action == Action::Alter {
+        order.forwarded_groups = newly_forwarded_groups(client, &order.change.settings, &mirror).await?;
     }
     if action == Action::Rewind {
         // A new leader finds a divergence with its first fetch, as after `create --failback`.
@@ -147,6 +161,20 @@ pub(super) async fn run(client: &Client, mut order: Order<'_>, report: &mut Repo
     }
     completed?;
     conclude(&order, &effect, &mirror, report)
+}
+
+async fn newly_forwarded_groups(
+    client: &Client,
+    settings: &Settings,
+    mirror: &Mirror,
+) -> Result<Vec<String>, CliError> {
+    let is_affected = settings.forward.is_some() || settings.group_patterns.is_some();
+    if !is_affected || !settings.forward.unwrap_or(mirror.forward) {
+        return Ok(Vec::new());
+    }
+    let (before, after) = (&mirror.group_patterns, settings.group_patterns.as_ref().unwrap_or(&mirror.group_patterns));
+    let is_new = |group: &String| selects(after, group) && !(mirror.forward && selects(before, group));
+    Ok(mirrors::local_groups(client, &mirror.name).await?.into_iter().filter(is_new).collect())
 }
 
 fn is_idle_rewind(action: Action, effect: &Effect) -> bool {
@@ -293,7 +321,7 @@ fn show(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &Report) ->
             format!("the offsets of these groups are not copied: {groups}; see `jackdaw mirror describe {name}`");
         output::complain(&output::visible(&warning));
     }
-    for loss in losses::of(&order.change, effect, mirror, &order.others).iter().filter(|loss| !loss.is_empty_range()) {
+    for loss in order.losses(effect, mirror).iter().filter(|loss| !loss.is_empty_range()) {
         output::complain(&output::visible(&loss.message));
     }
     let rows: Vec<Vec<String>> = effect.changed().map(row).collect();
@@ -357,6 +385,6 @@ fn conclude(order: &Order<'_>, effect: &Effect, mirror: &Mirror, report: &mut Re
     let topics = effect.topics.iter().map(|effect| TopicEntry { effect, lag: lag(&effect.name) }).collect();
     let source_cluster_id =
         if action == Action::Create { &effect.source_cluster_id } else { &mirror.source_cluster_id };
-    let losses = losses::of(&order.change, effect, mirror, &order.others);
+    let losses = order.losses(effect, mirror);
     report.done(line, Entry { mirror: name, result: &result, source_cluster_id, topics, losses })
 }

@@ -55,7 +55,7 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
         Action::Create if change.settings.failback => return vec![of_failback()],
         Action::Failover => of_failover(mirror, others, &topics, change.topics.is_empty()),
         Action::Promote => Vec::new(),
-        Action::Alter | Action::Pause => return of_forwarding(change, mirror),
+        Action::Alter | Action::Pause => return of_ended_forwarding(change, mirror),
         _ => return Vec::new(),
     };
     let shown: HashSet<&String> = effect.topics.iter().filter_map(|it| it.warning.as_ref()).collect();
@@ -75,22 +75,20 @@ pub(super) fn of(change: &Change<'_>, effect: &Effect, mirror: &Mirror, others: 
     losses
 }
 
-/// The effects of starting or ending the forwarding.
-pub(super) fn of_forwarding(change: &Change<'_>, mirror: &Mirror) -> Vec<Loss> {
-    if mirror.forward && (change.action == Action::Pause || change.settings.forward == Some(false)) {
-        let message = "the producers that use this cluster can no longer write: first move the applications back";
-        return vec![Loss::new("writes_rejected", message.to_owned())];
-    }
-    // A group may have moved here on purpose, or someone has tried the copy under its name. Only the operator knows.
-    let starts = change.settings.forward == Some(true) && !mirror.forward;
-    let loss = |(group, reason): (&String, &String)| {
-        let message = format!(
-            "group {group}: {reason}; its offsets here will replace the source's. If they are from a test, first stop it and \
-             run `jackdaw group delete`"
-        );
-        Loss { group: Some(group.clone()), ..Loss::new("offsets_replaced", message) }
-    };
-    mirror.skipped_groups.iter().filter(|_| starts).map(loss).collect()
+fn of_ended_forwarding(change: &Change<'_>, mirror: &Mirror) -> Vec<Loss> {
+    let is_forwarding = mirror.forward && mirror.topics.iter().any(|topic| !topic.is(MirrorState::Stopped));
+    let ends = is_forwarding && (change.action == Action::Pause || change.settings.forward == Some(false));
+    let message = "the producers that use this cluster can no longer write: first move the applications back";
+    Vec::from_iter(ends.then(|| Loss::new("writes_rejected", message.to_owned())))
+}
+
+/// A group may have moved here on purpose, or someone has tried the copy under its name. Only the operator knows.
+pub(super) fn of_forwarded_group(group: &str) -> Loss {
+    let message = format!(
+        "group {group}: its offsets here will replace the source's. If they are from a test, first stop it and run `jackdaw \
+         group delete`"
+    );
+    Loss { group: Some(group.to_owned()), ..Loss::new("offsets_replaced", message) }
 }
 
 fn of_failback() -> Loss {

@@ -99,7 +99,7 @@ pub(super) async fn check(
     if !readiness.can_promote || !readiness.missing_users.is_empty() || !readiness.missing_acls.is_empty() {
         return Err(CliError::Reported);
     }
-    if readiness.unknown.is_empty() { Ok(()) } else { Err(CliError::Incomplete) }
+    if readiness.unknown.is_empty() && readiness.source_denials.is_empty() { Ok(()) } else { Err(CliError::Incomplete) }
 }
 
 impl Readiness {
@@ -158,7 +158,12 @@ impl Readiness {
             self.topics.iter().filter_map(|it| Some(format!("topic {}: {}", it.name, it.problem.as_ref()?)));
         self.problem.iter().cloned().chain(of_topics).try_for_each(|it| output::field("problem  ", it))?;
         for name in &self.missing_users {
-            output::field("missing  ", format!("user {name}: run `jackdaw user import` or `jackdaw user add`"))?;
+            output::field(
+                "missing  ",
+                format!(
+                    "user {name}, with a mechanism that it has at the source: run `jackdaw user import` or `jackdaw user add`"
+                ),
+            )?;
         }
         let command = if self.source_denials.is_empty() { "mirror copy-acls" } else { "acl add" };
         for acl in &self.missing_acls {
@@ -176,11 +181,16 @@ impl Readiness {
     }
 }
 
+/// The users of the source that have none of their mechanisms here.
 async fn missing_users(source: &Client, client: &Client) -> Result<Vec<String>, ClientError> {
     let of = async |cluster| {
-        Ok::<_, ClientError>(BTreeSet::from_iter(user::credentials(cluster, None).await?.into_iter().map(|it| it.user)))
+        let credentials = user::credentials(cluster, None).await?;
+        Ok::<_, ClientError>(BTreeSet::from_iter(credentials.into_iter().map(|it| (it.user, it.mechanism))))
     };
-    Ok(of(source).await?.difference(&of(client).await?).cloned().collect())
+    let (theirs, local) = (of(source).await?, of(client).await?);
+    let present = BTreeSet::from_iter(theirs.intersection(&local).map(|(user, _)| user));
+    let all = BTreeSet::from_iter(theirs.iter().map(|(user, _)| user));
+    Ok(all.difference(&present).copied().cloned().collect())
 }
 
 async fn missing_acls(source: &Client, client: &Client) -> Result<Vec<acl::Shown>, ClientError> {

@@ -72,10 +72,12 @@ impl Definition {
         check_list("group pattern", &mirror.group_patterns, 0)?;
         let is_legal = |character: char| character.is_ascii_alphanumeric() || "._-*?".contains(character);
         let is_valid = |pattern: &str| pattern.strip_prefix('!').unwrap_or(pattern).chars().all(is_legal);
-        if mirror.topic_patterns.iter().all(|pattern| pattern.starts_with('!')) {
-            return Err(MirrorError::Invalid(
-                "the topic patterns only leave topics out: add one that selects some, such as *".to_owned(),
-            ));
+        for (kind, patterns) in [("topic", &mirror.topic_patterns), ("group", &mirror.group_patterns)] {
+            if !patterns.is_empty() && patterns.iter().all(|pattern| pattern.starts_with('!')) {
+                return Err(MirrorError::Invalid(format!(
+                    "the {kind} patterns only leave {kind}s out: add one that selects some, such as *"
+                )));
+            }
         }
         if let Some(pattern) = mirror.topic_patterns.iter().find(|pattern| !is_valid(pattern)) {
             return Err(MirrorError::Invalid(format!(
