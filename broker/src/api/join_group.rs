@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_broker_core::group::classic::Join;
-use jackdaw_broker_core::group::{GroupId, JoinRefused, Joined};
+use jackdaw_broker_core::group::{GroupId, JoinRefused, Joined, subscription};
 use jackdaw_protocol::messages::join_group_response::JoinGroupResponseMember;
 use jackdaw_protocol::messages::{JoinGroupRequest, JoinGroupResponse, ResponseError, StrBytes};
 use jackdaw_security::acl::{Operation, ResourceType};
@@ -56,6 +56,10 @@ impl Handler for JoinGroupRequest {
         let asks_for_id = join.requires_known_id && is_new(&join);
         if check_hold(ctx.broker, &group, asks_for_id).is_ok() {
             return reply(enter(ctx.broker, ctx.connection, &group, join), move |result| response(result, version));
+        }
+        // After UNKNOWN_MEMBER_ID, franz-go joins again and keeps consuming. Any other error makes it release its partitions.
+        if join.member_id.is_empty() && self.protocols.iter().any(|it| subscription::owns_partitions(&it.metadata)) {
+            return Reply::Now(refused(ResponseError::RebalanceInProgress, "", version));
         }
         let (broker, connection) = (ctx.broker.clone(), ctx.connection.clone());
         Reply::later(async move {

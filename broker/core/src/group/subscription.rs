@@ -16,6 +16,19 @@ pub(crate) fn add_topics(subscription: &[u8], topics: &mut BTreeSet<String>) -> 
     Some(())
 }
 
+/// Whether a member claims partitions that it keeps during the rebalance (KIP-429).
+pub fn owns_partitions(subscription: &[u8]) -> bool {
+    let count = |input: &mut Reader<'_>| {
+        for _ in 0..read_count(input)? {
+            input.string("topic").ok()?;
+        }
+        let user_data = input.count(1, "user data").ok()?;
+        input.take(user_data.unwrap_or(0), "user data").ok()?;
+        input.count(6, "owned partitions").ok()?
+    };
+    count(&mut Reader::new(subscription)).is_some_and(|topics| topics > 0)
+}
+
 /// The number of topics in a subscription. `None` if the bytes do not start like one.
 pub(super) fn topic_count(subscription: &[u8]) -> Option<usize> {
     read_count(&mut Reader::new(subscription))

@@ -40,13 +40,18 @@ fn send_heartbeat(broker: &Broker, epoch: i32) -> ConsumerGroupHeartbeatResponse
 }
 
 fn join_classic(broker: &Broker, group: &str) -> JoinGroupResponse {
+    join_with(broker, group, b"")
+}
+
+fn join_with(broker: &Broker, group: &str, subscription: &'static [u8]) -> JoinGroupResponse {
+    let protocol = JoinGroupRequestProtocol::default().with_name(text("range")).with_metadata(subscription.into());
     requests::coordinator(&mut broker.client(), group);
     let request = JoinGroupRequest::default()
         .with_group_id(GroupId(text(group)))
         .with_session_timeout_ms(300_000)
         .with_rebalance_timeout_ms(300_000)
         .with_protocol_type(text("consumer"))
-        .with_protocols(vec![JoinGroupRequestProtocol::default().with_name(text("range"))]);
+        .with_protocols(vec![protocol]);
     broker.client().call(3, &request)
 }
 
@@ -154,6 +159,17 @@ fn forwarding_names_each_group_that_has_committed_here_also_if_the_source_lacks_
     assert_eq!(committed(&source, "test-1"), None);
     let (_, errors) = run(&target, "alter old --groups *", 2);
     assert!(errors.contains("group test-1: its offsets here") && !errors.contains("group copied"), "{errors}");
+}
+
+#[test]
+fn a_held_member_that_has_lost_its_id_and_kept_its_partitions_gets_another_error() {
+    let (source, target) = clusters();
+    assert_eq!(heartbeat(&source, JOIN), None);
+    // Version 1, topic `t`, no user data, and then the owned partitions.
+    let owning = b"\0\x01\0\0\0\x01\0\x01t\xff\xff\xff\xff\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\0";
+    let released = b"\0\x01\0\0\0\x01\0\x01t\xff\xff\xff\xff\0\0\0\0";
+    assert_eq!(join_with(&target, "g", owning).error_code, ResponseError::RebalanceInProgress.code());
+    assert_eq!(join_with(&target, "g", released).error_code, ResponseError::UnknownMemberId.code());
 }
 
 #[test]
