@@ -39,7 +39,11 @@ impl Handler for AlterMirrorRequest {
         let allowed = ctx.check_cluster(Operation::Alter);
         match allowed.and_then(|()| Change::parse(&self).map_err(|error| errors::mirror(&error))) {
             Ok(_) if needs_check(&self) => match Promote::new(&self, ctx) {
-                Ok(promote) => Reply::later(async move { promote.run().await.unwrap_or_else(rejected) }),
+                Ok(promote) => {
+                    Reply::later(
+                        async move { promote.run().await.unwrap_or_else(rejected).with_has_applied_tags(true) },
+                    )
+                }
                 Err(failure) => Reply::Now(rejected(failure)),
             },
             Ok(change) if rewind::is_forwarded(&self, ctx) => match promote::as_client(&self, ctx) {
@@ -113,6 +117,8 @@ async fn apply(
         ctx.tell_set(change.verb, &topics, &format!("mirror {}", change.name));
     }
     let mut response = response(&change, &plan).with_source_cluster_id(wire(cluster_id));
+    // The tagged fields of a promotion are for the broker that checks it.
+    response.has_applied_tags = change.action != Action::Promote;
     if let Some((found, changed)) = found.as_ref().zip(changed).filter(|_| change.skips_topics()) {
         add_findings(changed.image(), &mut response, found);
     }

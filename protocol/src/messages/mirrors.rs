@@ -58,6 +58,8 @@ api! {
             source_cluster_id: StrBytes,
             /// The topics that the action changes, and those that it cannot change.
             topics: Vec<AlteredMirrorTopic>,
+            /// Whether the request's tagged fields have had their effect. Earlier releases ignore them.
+            has_applied_tags: bool [tag 0],
         }
         pub struct AlteredMirrorTopic {
             name: TopicName,

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jackdaw_client::{Client, ClientError, code_name, is_retriable, text, topic_name};
-use jackdaw_protocol::messages::AlterMirrorRequest;
 use jackdaw_protocol::messages::alter_mirror_request::MirrorProperty;
 use jackdaw_protocol::messages::alter_mirror_response::AlteredMirrorTopic;
+use jackdaw_protocol::messages::{AlterMirrorRequest, ResponseError};
 use serde::Serialize;
 
 use super::optional;
@@ -154,7 +154,18 @@ pub async fn send(client: &Client, change: &Change<'_>, validate_only: bool) -> 
         .with_left_groups(change.conditions.left_groups.iter().map(|it| text(it)).collect());
     let response = client.controller().await?.send_within(&request, TIMEOUT).await?;
     let what = format!("mirror {}", change.mirror);
-    let rejection = ClientError::check(what, response.error_code, response.error_message.as_deref()).err();
+    let ignored = match change.action {
+        _ if response.error_code != 0 || response.has_applied_tags => None,
+        Action::Promote if change.conditions.quiet_ms > 0 => Some("cannot check that the source is unused"),
+        _ => (settings.forward == Some(true)).then_some("has ignored --forward, but no other option"),
+    };
+    let rejection = match ignored {
+        Some(ignored) => {
+            let message = format!("a node of an earlier release {ignored}: upgrade all nodes, then retry");
+            Some(ClientError::kafka(what, ResponseError::UnsupportedVersion.code(), Some(&message)))
+        }
+        None => ClientError::check(what, response.error_code, response.error_message.as_deref()).err(),
+    };
     let mut topics: Vec<TopicEffect> = response.topics.iter().map(TopicEffect::new).collect();
     topics.sort_by(|one, other| one.name.cmp(&other.name));
     let warning = optional(response.error_message.as_ref()).filter(|_| rejection.is_none());
