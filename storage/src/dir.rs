@@ -488,7 +488,7 @@ impl LogDir {
     }
 
     /// Dequeues a log with sealed segments that may lack a key sketch (an estimate of their distinct keys), for
-    /// [`Log::make_sketches`]. The log is not returned again until it changes.
+    /// [`Log::make_sketches`]. Only [`Log::distinct_keys`] queues a log.
     pub fn take_unsketched(&self) -> Option<Arc<Log>> {
         loop {
             let key = self.shared.unsketched.lock().pop_first()?;

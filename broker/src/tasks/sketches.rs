@@ -1,4 +1,4 @@
-//! Builds the missing key sketches of sealed segments in the background, one segment at a time for each log directory.
+//! Builds the key sketches that a request has missed, in the background, one segment at a time for each log directory.
 //!
 //! Each log directory queues the logs that need work, so an idle pass only checks an empty queue.
 
@@ -53,7 +53,7 @@ async fn build_queued(dir: &LogDir, stopping: &Arc<AtomicBool>) {
                 tracing::debug!(topic = log.topic(), partition = log.partition(), %error, "cannot build the key sketch");
             }
         };
-        // The panic hook has reported a panic; that log is queued again by its next roll.
+        // The panic hook has reported a panic; that log is queued again by the next request.
         let _ = spawn::background(work).await;
     }
 }

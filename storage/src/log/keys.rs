@@ -1,8 +1,7 @@
-//! Estimates the number of distinct keys in a log. Each sealed segment gets a key sketch in the background, and the sketches are
-//! merged on request.
+//! Estimates the number of distinct keys in a log, by merging a key sketch of each segment.
 //!
-//! Nothing here runs on the append path. A log that seals a segment is queued in its log directory; a background thread takes it
-//! from that queue ([`crate::LogDir::take_unsketched`]) and builds the missing sketches.
+//! No log is read for this until someone requests an estimate. A request that finds sealed segments without a sketch queues the
+//! log in its directory; a background thread takes it from there ([`crate::LogDir::take_unsketched`]) and builds them.
 
 use std::io;
 use std::sync::Arc;
@@ -75,8 +74,8 @@ impl Log {
             left = if is_whole { left.saturating_sub(u64::from(end.size)) } else { 0 };
             all.merge(&sketch);
         }
-        if is_missing {
-            self.queue_for_sketches();
+        if let Some(shared) = self.shared.upgrade().filter(|_| is_missing) {
+            shared.queue_for_sketches(self);
         }
         Ok(KeyEstimate {
             keys: all.keys(),
@@ -107,13 +106,6 @@ impl Log {
             }
         }
         Ok(())
-    }
-
-    /// Notifies the log directory that a sealed segment needs a key sketch.
-    pub(super) fn queue_for_sketches(&self) {
-        if let Some(shared) = self.shared.upgrade() {
-            shared.queue_for_sketches(self);
-        }
     }
 }
 

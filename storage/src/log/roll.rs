@@ -242,7 +242,6 @@ impl Log {
         (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
         writer.is_next_requested = false;
         self.queue_roll_for_flush(writer);
-        self.queue_for_sketches();
         self.queue_for_upload();
         self.queue_for_compaction();
         Ok(())
@@ -315,7 +314,7 @@ fn index_is_full(active: &Segment, limit: usize) -> Result<bool, StorageError> {
 
 impl Writer {
     /// The max timestamp of the active segment's first batch. The segment must not be empty. Reads the disk at most once.
-    pub(super) fn first_timestamp(&mut self) -> Result<i64, StorageError> {
+    pub(crate) fn first_timestamp(&mut self) -> Result<i64, StorageError> {
         if let Some(first) = self.first_timestamp {
             return Ok(first);
         }

@@ -39,6 +39,7 @@ fn the_sketches_of_all_segments_make_the_estimate_of_the_log() {
     let dir = open(temp.path(), &tiny());
     let log = create(&dir, &tiny());
     fill(&log);
+    assert_eq!(make_all(&dir), 0, "a roll queues nothing");
     let unread = log.distinct_keys(0).unwrap();
     assert_eq!((unread.seen_bytes, unread.keys), (0, 0), "nothing was made on the way of the appends");
     assert_eq!(make_all(&dir), 1);
@@ -99,7 +100,7 @@ fn sketches_are_read_again_after_a_restart_and_damaged_ones_made_again() {
     let dir = open(temp.path(), &tiny());
     let log = create(&dir, &tiny());
     fill(&log);
-    make_all(&dir);
+    log.make_sketches(&mut |_| true).unwrap();
     let before = log.distinct_keys(0).unwrap();
     dir.close().unwrap();
     drop((dir, log));
@@ -119,7 +120,7 @@ fn a_sketch_goes_with_its_segment_and_an_orphan_goes_at_the_next_start() {
     let dir = open(temp.path(), &tiny());
     let log = create(&dir, &tiny());
     fill(&log);
-    make_all(&dir);
+    log.make_sketches(&mut |_| true).unwrap();
     let path = partition_path(temp.path());
     let bases = |extension| -> Vec<String> {
         let names = files_with(&path, extension).into_iter();

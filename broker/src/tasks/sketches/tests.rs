@@ -29,6 +29,7 @@ fn dir_with_segment(path: &Path, on_sketch: impl Fn() + Send + Sync + 'static) -
     let log = dir.create("orders", Uuid::nil(), 0, config).unwrap();
     log.append(&[append.clone(), append], AppendOptions::default(), 0, &mut Vec::new());
     log.flush().unwrap();
+    log.distinct_keys(0).unwrap();
     Arc::new(dir)
 }
 
