@@ -6,7 +6,8 @@
 //! topic: name (u16 length), id 16 bytes, partitions u32
 //! partition: number i32, stamps of its directory and of its active data file, start i64, high watermark i64,
 //!            sealed segments u16 (each: base i64, size u32, has transactions u8), base i64, size u32, end i64,
-//!            bytes since the last index entry u32, four blobs (u16 length): offset index, time index, epochs, producers
+//!            bytes since the last index entry u32, max timestamp of the first batch i64 (the minimum if unknown),
+//!            four blobs (u16 length): offset index, time index, epochs, producers
 //! stamp: inode u64, time of the last change i64 (ns), length u64
 //! ```
 //!
@@ -27,8 +28,9 @@ pub(crate) const SEALED_MAX: usize = 1024;
 
 const MAGIC: u32 = 0x4a44_4349;
 /// From 2 on, the time index knows batches whose header names no time. From 3 on, logs have segment lists: after an
-/// upgrade or a downgrade, every log is loaded from its own files, which writes or removes its list.
-const VERSION: u16 = 3;
+/// upgrade or a downgrade, every log is loaded from its own files, which writes or removes its list. 4 adds the first
+/// timestamp.
+const VERSION: u16 = 4;
 const CRC_AT: usize = 6;
 const BODY_AT: usize = 10;
 
@@ -53,6 +55,7 @@ pub(crate) struct ClosedLog<'a> {
     pub(crate) base: i64,
     pub(crate) end: End,
     pub(crate) since_index: u32,
+    pub(crate) first_timestamp: Option<i64>,
     /// As the files of these names have them.
     pub(crate) index: &'a [u8],
     pub(crate) times: &'a [u8],
@@ -148,6 +151,7 @@ fn put_log(bytes: &mut Vec<u8>, log: &ClosedLog<'_>) {
     bytes.extend_from_slice(&log.end.size.to_be_bytes());
     bytes.extend_from_slice(&log.end.offset.to_be_bytes());
     bytes.extend_from_slice(&log.since_index.to_be_bytes());
+    bytes.extend_from_slice(&log.first_timestamp.unwrap_or(i64::MIN).to_be_bytes());
     for blob in [log.index, log.times, log.epochs, log.producers] {
         put_blob(bytes, blob);
     }
@@ -219,6 +223,7 @@ impl<'a> Fields<'a> {
         let size = u32::from_be_bytes(self.take()?);
         let end = End { size, offset: self.offset().filter(|&end| rises && base <= end)? };
         let since_index = u32::from_be_bytes(self.take()?);
+        let first_timestamp = Some(i64::from_be_bytes(self.take()?)).filter(|&timestamp| timestamp > i64::MIN);
         let (index, times, epochs, producers) = (self.blob()?, self.blob()?, self.blob()?, self.blob()?);
         let (start, high_watermark) = (start.min(end.offset), high_watermark.min(end.offset));
         Some(ClosedLog {
@@ -231,6 +236,7 @@ impl<'a> Fields<'a> {
             base,
             end,
             since_index,
+            first_timestamp,
             index,
             times,
             epochs,

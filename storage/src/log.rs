@@ -149,7 +149,7 @@ pub(crate) struct Writer {
     /// Bytes appended since the last index entry.
     pub(crate) since_index: u64,
     /// Max timestamp of the active segment's first batch, once known.
-    first_timestamp: Option<i64>,
+    pub(crate) first_timestamp: Option<i64>,
     /// The time of the first append to the active segment since the log was opened. Used for batches without timestamps.
     first_append_ms: Option<i64>,
     /// Whether the active segment already had records when the log was opened, which `first_append_ms` does not reflect yet.

@@ -390,6 +390,7 @@ impl Loader<'_> {
         let Some(active) = self.segments.last().cloned() else {
             return Err(StorageError::io("load", &self.request.path, std::io::ErrorKind::NotFound.into()).into());
         };
+        let has_records = active.end().size > 0;
         let mut writer = Writer::new(self.replay.producers, epochs, active, self.since_index);
         writer.names_dirty = !self.request.clean || stored_epochs != Some(&writer.epochs);
         writer.epochs_dirty = stored_epochs != Some(&writer.epochs);
@@ -397,6 +398,10 @@ impl Loader<'_> {
         // If it was never synced, its directory's name may not be durable either.
         writer.fresh = !self.request.clean && self.request.recovery_point.unwrap_or(0) == 0;
         writer.closed_at = self.is_as_closed.then_some(end);
+        if has_records && self.damage.is_none() {
+            // Otherwise the first append would wait for this read, with the commits of other logs. It reports any error.
+            let _ = writer.first_timestamp();
+        }
         let recovery_point = self.request.recovery_point.unwrap_or(0);
         let flushed = match (&self.damage, self.request.clean) {
             (Some(_), _) => recovery_point,

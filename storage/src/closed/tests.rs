@@ -14,6 +14,7 @@ fn log(partition: i32) -> ClosedLog<'static> {
         base: 20,
         end: End { offset: 30, size: 77 },
         since_index: 5,
+        first_timestamp: Some(-1),
         index: &[1, 2],
         times: &[],
         epochs: b"0\n0\n",

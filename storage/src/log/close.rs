@@ -88,6 +88,7 @@ impl Log {
             base: writer.active.base(),
             end: writer.end,
             since_index: u32::try_from(writer.since_index).unwrap_or(u32::MAX),
+            first_timestamp: writer.first_timestamp,
             index: &index,
             times: &times,
             epochs: &epochs,

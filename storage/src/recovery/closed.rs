@@ -51,6 +51,7 @@ pub(crate) fn from_closed(shares: &Shares<'_>, path: Arc<Path>, closed: &ClosedL
     segments.push(Arc::clone(&active));
     let mut writer = Writer::new(producers, epochs, active, u64::from(closed.since_index));
     writer.closed_at = Some(closed.end.offset);
+    writer.first_timestamp = closed.first_timestamp;
     Some(Log::new(LogParts {
         topic: Arc::clone(&shares.topic),
         partition: closed.partition,

@@ -245,3 +245,34 @@ fn producers_are_known_after_a_crash_though_all_that_they_wrote_was_dropped() {
         add(&log, 25);
     }
 }
+
+/// Counts the reads of segment files.
+#[derive(Default)]
+struct Reads(Mutex<usize>);
+
+impl FileSystem for Reads {
+    fn read_at(&self, file: &File, _path: &Path, buffer: &mut [u8], position: u64) -> std::io::Result<usize> {
+        *self.0.lock() += 1;
+        std::os::unix::fs::FileExt::read_at(file, buffer, position)
+    }
+}
+
+#[test]
+fn the_first_append_after_a_restart_reads_nothing_and_the_segment_still_rolls_by_its_first_timestamp() {
+    for is_clean in [true, false] {
+        let (temp, config) = (fast_temp(), LogConfig { segment_ms: 1000, ..LogConfig::default() });
+        let dir = open(temp.path(), &config);
+        append(&create(&dir, &config), &batch_of(Codec::None, &[(5000, b"x")])).unwrap();
+        if is_clean {
+            dir.close().unwrap();
+        }
+        drop(dir);
+        let reads = Arc::new(Reads::default());
+        let dir = open_with(temp.path(), &config, |options| options.faults = Some(reads.clone()));
+        let (log, before) = (only_log(&dir), *reads.0.lock());
+        append(&log, &batch_of(Codec::None, &[(6000, b"x")])).unwrap();
+        assert_eq!((log.segment_count(), *reads.0.lock()), (1, before), "clean: {is_clean}");
+        append(&log, &batch_of(Codec::None, &[(6001, b"x")])).unwrap();
+        assert_eq!(log.segment_count(), 2);
+    }
+}
