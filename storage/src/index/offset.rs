@@ -4,6 +4,10 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
+use super::floor_in_file;
+use crate::disk::DataFile;
+use crate::error::StorageError;
+
 /// Bytes of one entry.
 pub(crate) const ENTRY_LEN: usize = 8;
 
@@ -156,6 +160,12 @@ pub(crate) fn entries_of(bytes: &[u8]) -> Option<impl Iterator<Item = IndexEntry
 /// [`OffsetIndex::floor_by_offset`] in the bytes of a file.
 pub(crate) fn floor_by_offset_in(bytes: &[u8], relative_offset: u32) -> IndexEntry {
     floor(bytes.len() / ENTRY_LEN, |i| entry_in(bytes, i), |p| p.relative_offset <= relative_offset)
+}
+
+/// [`OffsetIndex::floor_by_offset`] in a file.
+pub(crate) fn floor_by_offset_in_file(file: &DataFile, relative_offset: u32) -> Result<IndexEntry, StorageError> {
+    let found = floor_in_file::<ENTRY_LEN>(file, |entry| entry_in(entry, 0).relative_offset <= relative_offset)?;
+    Ok(found.map(|entry| entry_in(&entry, 0)).unwrap_or_default())
 }
 
 /// [`OffsetIndex::ceiling_by_offset`] in the bytes of a file.

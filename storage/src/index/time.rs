@@ -2,6 +2,7 @@
 //! timestamp; u32 last offset of the earliest batch with that max timestamp, relative to the segment's base.
 //! Timestamps and offsets rise from entry to entry. A sealed segment's last entry holds its largest timestamp.
 
+use super::floor_in_file;
 use crate::disk::DataFile;
 use crate::error::StorageError;
 
@@ -12,6 +13,12 @@ const ENTRY_LEN: usize = 12;
 pub(crate) struct TimeEntry {
     pub(crate) timestamp: i64,
     pub(crate) relative_offset: u32,
+}
+
+impl TimeEntry {
+    fn decode(&[timestamp @ .., a, b, c, d]: &[u8; ENTRY_LEN]) -> TimeEntry {
+        TimeEntry { timestamp: i64::from_be_bytes(timestamp), relative_offset: u32::from_be_bytes([a, b, c, d]) }
+    }
 }
 
 /// The entries of one segment, and the largest timestamp seen in it, which may not be an entry yet.
@@ -56,6 +63,12 @@ impl TimeIndex {
     pub(crate) fn floor_entry(&self, timestamp: i64) -> Option<TimeEntry> {
         let after = self.entries.partition_point(|e| e.timestamp < timestamp);
         Some(self.entries[after.checked_sub(1)?])
+    }
+
+    /// [`TimeIndex::floor_entry`] in a file.
+    pub(crate) fn floor_entry_in(file: &DataFile, timestamp: i64) -> Result<Option<TimeEntry>, StorageError> {
+        let found = floor_in_file(file, |entry| TimeEntry::decode(entry).timestamp < timestamp)?;
+        Ok(found.as_ref().map(TimeEntry::decode))
     }
 
     /// Whether a search for `max_timestamp` would begin behind the batch that has it, or nowhere.
@@ -110,12 +123,7 @@ impl TimeIndex {
             return None;
         }
         let mut entries: Vec<TimeEntry> = Vec::with_capacity(raw.len());
-        for entry in raw {
-            let (timestamp, relative_offset) = entry.split_first_chunk::<8>()?;
-            let entry = TimeEntry {
-                timestamp: i64::from_be_bytes(*timestamp),
-                relative_offset: u32::from_be_bytes(*relative_offset.first_chunk()?),
-            };
+        for entry in raw.iter().map(TimeEntry::decode) {
             let rises = entries
                 .last()
                 .is_none_or(|last| last.timestamp < entry.timestamp && last.relative_offset <= entry.relative_offset);

@@ -10,23 +10,27 @@ use super::scan::scan_headers;
 use super::{End, Headers, Mapped, MappedIndex, Segment, clear, relative};
 use crate::disk::{DataFile, Map};
 use crate::error::StorageError;
-use crate::index::{IndexEntry, OffsetIndex, TimeEntry, TimeIndex, floor_by_offset_in};
+use crate::index::{IndexEntry, OffsetIndex, TimeEntry, TimeIndex, floor_by_offset_in_file};
 
 impl Segment {
     pub(super) fn map_index(&self) -> Result<MappedIndex, StorageError> {
         self.ensure_indexes()?;
-        let path = self.path("index");
-        let file = match self.disk.open_read(&path) {
-            Ok(file) => file,
-            Err(error) if error.io_kind() == Some(std::io::ErrorKind::NotFound) => return Ok(MappedIndex::Empty),
-            Err(error) => return Err(error),
-        };
+        let Some(file) = self.open_index("index")? else { return Ok(MappedIndex::Empty) };
         let len = file.len()? as usize;
         if len == 0 {
             return Ok(MappedIndex::Empty);
         }
-        let map = Map::new(&file, len, Arc::downgrade(&self.disk)).map_err(|e| StorageError::io("map", &path, e))?;
+        let map =
+            Map::new(&file, len, Arc::downgrade(&self.disk)).map_err(|e| StorageError::io("map", file.path(), e))?;
         Ok(MappedIndex::File(map))
+    }
+
+    /// `None` if the segment has no file with this suffix.
+    fn open_index(&self, suffix: &str) -> Result<Option<DataFile>, StorageError> {
+        match self.disk.open_read(&self.path(suffix)) {
+            Err(error) if error.io_kind() == Some(std::io::ErrorKind::NotFound) => Ok(None),
+            opened => opened.map(Some),
+        }
     }
 
     /// Searches the offset index with `in_memory` or `in_file`, and returns the segment's map and the position found. Rebuilds
@@ -211,17 +215,16 @@ impl Segment {
     /// The relative offset at which a search for `timestamp` may begin: all records before it are older. `None` if all records of
     /// the segment are older.
     pub(crate) fn time_floor(&self, timestamp: i64) -> Result<Option<u32>, StorageError> {
-        let look = |times: &mut TimeIndex| (times.largest(), times.floor_entry(timestamp));
         let is_older = |largest: Option<TimeEntry>| largest.is_none_or(|largest| largest.timestamp < timestamp);
         let knows_times = self.knows_times();
-        let last = self.last_time_entry()?;
-        let (mut largest, mut entry) = if is_older(last) { (last, None) } else { self.with_times(look)? };
+        let mut largest = self.last_time_entry()?;
+        let mut entry = if is_older(largest) { None } else { self.floor_time_entry(timestamp)? };
         if !knows_times {
             // A search that begins at the first batch misses nothing, even with an incomplete index.
             let may_miss = if is_older(largest) { self.may_reach(timestamp)? } else { entry.is_some() };
             if may_miss {
                 self.complete_times()?;
-                (largest, entry) = self.with_times(look)?;
+                (largest, entry) = (self.last_time_entry()?, self.floor_time_entry(timestamp)?);
             }
         }
         if is_older(largest) {
@@ -240,6 +243,15 @@ impl Segment {
         }
     }
 
+    /// [`TimeIndex::floor_entry`], without loading the index of a sealed segment.
+    fn floor_time_entry(&self, timestamp: i64) -> Result<Option<TimeEntry>, StorageError> {
+        self.ensure_indexes()?;
+        match &*self.times.lock() {
+            Some(times) => Ok(times.floor_entry(timestamp)),
+            None => self.open_index("timeindex")?.map_or(Ok(None), |file| TimeIndex::floor_entry_in(&file, timestamp)),
+        }
+    }
+
     /// The file position at which a scan with `pread` begins to find `offset`, according to the offset index.
     pub(crate) fn walk_start(&self, offset: i64) -> Result<u32, StorageError> {
         self.ensure_indexes()?;
@@ -251,7 +263,10 @@ impl Segment {
         let target = relative(self.base, offset);
         let place = match &*self.index.load() {
             Some(index) => index.floor_by_offset(target),
-            None => floor_by_offset_in(&self.disk.read_file(&self.path("index"))?.unwrap_or_default(), target),
+            None => match self.open_index("index")? {
+                Some(file) => floor_by_offset_in_file(&file, target)?,
+                None => return Ok(0),
+            },
         };
         let size = self.end().size;
         if place.position == 0 || place.position >= size {

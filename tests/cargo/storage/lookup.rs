@@ -1,10 +1,15 @@
 //! Lookups by time, held to a plain list of offsets and timestamps: out of order, across segments and codecs, after
 //! cuts at both ends and restarts.
 
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use jackdaw_protocol::records::{Batch, Codec};
-use jackdaw_storage::{Log, LogConfig, LogDir, TimestampType};
+use jackdaw_storage::{FileSystem, Log, LogConfig, LogDir, TimestampType};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -330,5 +335,47 @@ fn time_indexes_of_an_earlier_version_stay_unverified_through_a_roll_and_a_crash
         drop(dir);
         assert!(partition_path(temp.path()).join("segment-list-times.tmp").exists());
         check(&only_log(&open(temp.path(), &config)), &model, &format!("seed {seed}"));
+    }
+}
+
+/// Counts the bytes that are read from index files.
+#[derive(Default)]
+struct IndexReads(AtomicUsize);
+
+impl IndexReads {
+    fn add(&self, path: &Path, bytes: usize) {
+        if path.to_string_lossy().ends_with("index") {
+            self.0.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
+}
+
+impl FileSystem for IndexReads {
+    fn read_at(&self, file: &File, path: &Path, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        file.read_at(buffer, position).inspect(|read| self.add(path, *read))
+    }
+
+    fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
+        std::fs::read(path).inspect(|bytes| self.add(path, bytes.len()))
+    }
+}
+
+#[test]
+fn a_lookup_in_a_sealed_segment_reads_few_index_entries() {
+    let (temp, reads) = (fast_temp(), Arc::new(IndexReads::default()));
+    let config = LogConfig { segment_bytes: 64 << 10, index_interval_bytes: 0, ..LogConfig::default() };
+    let dir = open_with(temp.path(), &config, |options| options.faults = Some(reads.clone()));
+    let log = create(&dir, &config);
+    for time in 0..1000 {
+        append(&log, &batch_of(Codec::None, &[(NOW + time, b"value")])).unwrap();
+    }
+    log.flush().unwrap();
+    assert_eq!(log.segment_count(), 2);
+    log.offset_for_timestamp(NOW).unwrap();
+    for time in [1, 400, 800] {
+        reads.0.store(0, Ordering::Relaxed);
+        assert_eq!(log.offset_for_timestamp(NOW + time).unwrap().unwrap().offset, time);
+        let bytes = reads.0.load(Ordering::Relaxed);
+        assert!((1..400).contains(&bytes), "{bytes} bytes of indexes with about 900 entries");
     }
 }
