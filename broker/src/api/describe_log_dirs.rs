@@ -4,7 +4,7 @@
 //! Null topics mean all.
 //! A request with [`fields::WANTS_LOG_FACTS`] gets the facts of each log beside.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -25,6 +25,9 @@ use crate::topics::absolute;
 
 const ERROR_SINCE: i16 = 3;
 
+/// The partitions that a request names, in the order of their topics and indexes.
+type Wanted<'a> = BTreeSet<(&'a str, i32)>;
+
 impl Handler for DescribeLogDirsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeLogDirsResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::Describe) {
@@ -35,22 +38,17 @@ impl Handler for DescribeLogDirsRequest {
         // Our own tools ask for more than Kafka's protocol has.
         let mut facts = self.has_field(fields::WANTS_LOG_FACTS).then_some(limits::SKETCH_BYTES_AT_ONCE);
         let wants_deleted = self.has_field(fields::WANTS_DELETED_TOPIC_BYTES);
-        let wanted = self.topics.map(|topics| {
-            let partitions = topics
-                .into_iter()
-                .flat_map(|topic| topic.partitions.into_iter().map(move |partition| (topic.topic.clone(), partition)));
-            partitions.collect::<HashSet<_>>()
+        let wanted = self.topics.as_ref().map(|topics| {
+            let named = topics.iter().flat_map(|it| it.partitions.iter().map(|index| (it.topic.as_str(), *index)));
+            named.collect::<Wanted<'_>>()
         });
-        let wanted = |topic: &Arc<str>, partition: i32| match &wanted {
-            None => true,
-            Some(wanted) => wanted.contains(&(topology::topic_name(topic), partition)),
-        };
         let topics = &ctx.broker.topics;
         let opened = 0..topics.dirs().len();
         let describe = |dir: usize| {
             let handle = &topics.dirs()[dir];
             let timed_out = || result(handle.dir().path()).with_error_code(ResponseError::RequestTimedOut.code());
-            let result = handle.queue().try_wait(|| describe(dir, &wanted, &mut facts, ctx)).unwrap_or_else(timed_out);
+            let result =
+                handle.queue().try_wait(|| describe(dir, wanted.as_ref(), &mut facts, ctx)).unwrap_or_else(timed_out);
             result.with_field(fields::DELETED_TOPIC_BYTES, wants_deleted.then(|| handle.dir().deleted_topic_bytes()))
         };
         let mut results = match ResponseLimit::new(ctx).collect(opened.map(describe)) {
@@ -113,9 +111,16 @@ fn result(path: &Path) -> DescribeLogDirsResult {
     DescribeLogDirsResult::default().with_log_dir(StrBytes::from_string(absolute(path).display().to_string()))
 }
 
+/// The replicas of the `wanted` partitions in one log directory.
+fn hosted_in(dir: usize, wanted: &Wanted<'_>, ctx: &Context<'_>) -> Vec<Arc<Partition>> {
+    let (registry, handle) = (ctx.broker.topics.registry(), &ctx.broker.topics.dirs()[dir]);
+    let hosted = wanted.iter().filter_map(|(topic, index)| registry.topic(topic)?.partition(*index).ok());
+    hosted.filter(|partition| Arc::ptr_eq(&partition.dir_handle(), handle)).cloned().collect()
+}
+
 fn describe(
     dir: usize,
-    wanted: &dyn Fn(&Arc<str>, i32) -> bool,
+    wanted: Option<&Wanted<'_>>,
     facts: &mut Option<u64>,
     ctx: &Context<'_>,
 ) -> DescribeLogDirsResult {
@@ -134,7 +139,7 @@ fn describe(
         }
     };
     let mut by_topic: BTreeMap<Arc<str>, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
-    for partition in topics.partitions_in(dir).iter().filter(|partition| wanted(partition.topic(), partition.index())) {
+    for partition in &wanted.map_or_else(|| topics.partitions_in(dir), |wanted| hosted_in(dir, wanted, ctx)) {
         let log = partition.log();
         let facts = facts.as_mut().map(|read_left| facts_of(partition, read_left, ctx.broker.clock.now_ms()));
         let described = DescribeLogDirsPartition::default()
@@ -144,7 +149,8 @@ fn describe(
             .with_field(fields::LOG_FACTS, facts);
         by_topic.entry(partition.topic().clone()).or_default().push(described);
     }
-    for future in topics.futures_in(dir).into_iter().filter(|future| wanted(&future.topic, future.partition)) {
+    let is_wanted = |topic: &str, index| wanted.is_none_or(|wanted| wanted.contains(&(topic, index)));
+    for future in topics.futures_in(dir).into_iter().filter(|future| is_wanted(&future.topic, future.partition)) {
         let described = DescribeLogDirsPartition::default()
             .with_partition_index(future.partition)
             .with_partition_size(future.size_bytes as i64)

@@ -1,6 +1,8 @@
 //! The steps for each kind of state. A step continues with what the earlier ones have left.
 
 use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::messages::DescribeLogDirsRequest;
+use jackdaw_test_support::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use jackdaw_test_support::{requests, transactions};
 
 use crate::Growth::{Flat, Linear, Quadratic};
@@ -19,6 +21,7 @@ const PARTITIONS: &[Step] = &[
     ("a scrape", Linear, |it| drop(it.scrape())),
     ("doctor", Linear, |it| it.doctor()),
     ("describing", Linear, |it| it.run("topic describe TOPIC")),
+    ("describing the log of one partition", Flat, |it| (0..100).for_each(|_| describe_first_log(it))),
     ("listing replicas", Linear, |it| it.run("log-dir replicas")),
     ("a broker setting", Linear, |it| it.run("config set --all-brokers message.max.bytes=2000000")),
     ("compaction", Linear, |it| it.compact(it.size)),
@@ -295,6 +298,12 @@ fn move_first_partition(nodes: &mut Nodes) {
     let dirs = ["1/a", "1/b"].map(|name| nodes.log_dir(name));
     let other = dirs.iter().find(|dir| !dir.join(format!("{TOPIC}-0")).exists()).unwrap();
     nodes.run(&format!("log-dir move TOPIC -p 0 --broker 1 --to {} --yes", other.display()));
+}
+
+fn describe_first_log(nodes: &mut Nodes) {
+    let topic = DescribableLogDirTopic::default().with_topic(requests::topic(TOPIC)).with_partitions(vec![0]);
+    let response = nodes.client.call(4, &DescribeLogDirsRequest::default().with_topics(Some(vec![topic])));
+    assert_eq!(response.results.iter().flat_map(|dir| &dir.topics).flat_map(|it| &it.partitions).count(), 1);
 }
 
 fn fetch_committed(nodes: &mut Nodes) {

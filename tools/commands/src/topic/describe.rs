@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::{StreamExt, stream};
 use jackdaw_admin::coverage::Loss;
 use jackdaw_admin::liveness;
 use jackdaw_admin::mirrors::{self, Membership};
@@ -13,6 +14,9 @@ use serde::Serialize;
 
 use super::{SOURCE_TOPIC, id_list, tiers};
 use crate::log_facts::{self, LogDescription};
+
+/// The topics whose requests are pipelined.
+const TOPICS_AT_ONCE: usize = 8;
 
 #[derive(Serialize)]
 struct DescribedTopic {
@@ -68,9 +72,10 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
     }
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     let tiering = tiering::describe(client, &brokers, &names).await;
-    let mut described = Vec::new();
-    for topic in topics {
-        match describe_one(client, topic, &silent, &tiering).await {
+    let requests = topics.into_iter().map(|topic| describe_one(client, topic, &silent, &tiering));
+    let (mut results, mut described) = (stream::iter(Vec::from_iter(requests)).buffered(TOPICS_AT_ONCE), Vec::new());
+    while let Some(result) = results.next().await {
+        match result {
             Ok(topic) => described.push(DescribedTopic { mirror: mirrored.remove(&topic.name), ..topic }),
             Err(error) => tally.failed(&error),
         }
