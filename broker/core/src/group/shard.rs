@@ -44,6 +44,8 @@ pub struct Shard {
     sequence: u64,
     /// The topics of all offsets that were in the log when it was read.
     read_topics: BTreeSet<Uuid>,
+    /// Includes every topic in which a group has an offset. A name leaves when its topic is deleted.
+    consumed_topics: BTreeSet<Arc<str>>,
     /// See [`Shard::depends_on`]; for groups that are not there any more.
     removed_written_to: i64,
     /// See [`Shard::read_to`]; for groups that are not there any more.
@@ -505,6 +507,7 @@ impl Shard {
             Record::Modern(record) => return self.replay_modern(record),
             Record::Offset { group, topic, partition, value: Some(value) } => {
                 let sequence = self.sequence;
+                self.note_consumed(&topic);
                 self.change_group(&group, -1, |group| group.offsets.put(topic, partition, value, sequence));
             }
             Record::Offset { group, topic, partition, value: None } => {
@@ -568,6 +571,7 @@ impl Shard {
                 if end_offset >= 0 {
                     self.remember(&offset.group, &offset.topic, offset.partition, true);
                 }
+                self.note_consumed(&offset.topic);
                 let principal = self.pending_charges.get(&offset.group).and_then(Charge::principal).cloned();
                 self.on_behalf_of(principal.as_deref().unwrap_or(Shard::NO_PRINCIPAL), |shard| {
                     shard.change_group(&offset.group, -1, |group| {

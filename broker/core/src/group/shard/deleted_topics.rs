@@ -14,9 +14,15 @@ pub type Successors = HashMap<Arc<str>, Option<Uuid>>;
 
 impl Shard {
     /// These topics are gone, and with them every offset in them, but for those in the topics that have their names now.
-    /// It goes through all groups once, however many topics there are.
+    /// It goes through the groups once, however many topics there are, and only if one of them has consumed such a topic.
     pub fn topics_deleted(&mut self, successors: &Successors, step: &mut Step) {
         self.forget_offsets(successors, |value, successor| Some(value.topic_id) != successor, step);
+    }
+
+    pub(super) fn note_consumed(&mut self, topic: &Arc<str>) {
+        if !self.consumed_topics.contains(topic) {
+            self.consumed_topics.insert(topic.clone());
+        }
     }
 
     /// A tombstone takes what a group has committed in a partition, and what open transactions hold for it. Where only
@@ -33,7 +39,8 @@ impl Shard {
             let places = if is_gone(value, *successor) { &mut gone } else { &mut kept };
             places.insert((group.clone(), topic.clone(), partition));
         };
-        for (id, group) in &self.groups {
+        let consumed = topics.keys().filter(|topic| self.consumed_topics.remove(*topic)).count();
+        for (id, group) in self.groups.iter().take_while(|_| consumed > 0) {
             for (topic, offsets) in group.offsets.by_topic().filter(|(topic, _)| topics.contains_key(*topic)) {
                 offsets.for_each(|(partition, value)| sort(id, topic, partition, value));
             }
@@ -41,6 +48,7 @@ impl Shard {
         for (group, topic, partition, value) in self.transactions.iter() {
             sort(group, topic, partition, value);
         }
+        kept.iter().for_each(|(_, topic, _)| self.note_consumed(topic));
         for (group, topic, partition) in gone.difference(&kept) {
             self.write_tombstone(group, topic.clone(), *partition, step);
         }

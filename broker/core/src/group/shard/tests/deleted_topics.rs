@@ -37,6 +37,19 @@ fn a_topic_that_has_the_name_of_a_deleted_one_keeps_only_its_own_offsets() {
 }
 
 #[test]
+fn only_a_consumed_topic_makes_a_deletion_visit_the_groups_and_its_successor_still_does() {
+    let (mut world, new) = (World::new(), Uuid::from_u128(1002));
+    let mut commit = commit("g", "t", 0, 5);
+    commit.offsets[0].topic_id = new;
+    assert_eq!(world.step(|shard, step| shard.commit(CommitApi::MemberEpochs, commit, step)).0, Ok(vec![Ok(())]));
+    for (successor, offset) in [(Some(new), Some(5)), (None, None)] {
+        world.step(|shard, step| shard.topics_deleted(&Successors::from([("t".into(), successor)]), step));
+        assert_eq!(world.offset("g", "t", 0), offset);
+        assert_eq!(world.shard.consumed_topics.len(), usize::from(offset.is_some()));
+    }
+}
+
+#[test]
 fn offsets_of_an_unknown_topic_id_stay_while_nothing_was_replaced() {
     let mut world = World::new();
     world.commit("g", "t", 0, 5);
