@@ -161,6 +161,7 @@ const PRODUCE: Row = Row {
     is_exclusive: false,
     is_eager: false,
     is_listing: false,
+    is_scan: false,
     is_supported: true,
     rights: Some(&[(Write, Topic), (Write, TransactionalId)]),
     request_header_version: <ProduceRequest as HeaderVersion>::header_version,
@@ -179,6 +180,7 @@ const QUORUM: Row = Row {
     is_exclusive: false,
     is_eager: false,
     is_listing: false,
+    is_scan: false,
     is_supported: true,
     rights: Some(&[(ClusterAction, Cluster)]),
     request_header_version: |_| 1,
@@ -209,7 +211,7 @@ pub static TABLE: &[Row] = &[
     row::<LeaveGroupRequest>("LeaveGroup").asks(&[(Read, Group)]),
     row::<SyncGroupRequest>("SyncGroup").eager().asks(&[(Read, Group)]),
     row::<DescribeGroupsRequest>("DescribeGroups").eager_listing().asks(&[(Describe, Group)]),
-    row::<ListGroupsRequest>("ListGroups").asks(&[(Describe, Group), (Describe, Cluster)]),
+    row::<ListGroupsRequest>("ListGroups").scan().asks(&[(Describe, Group), (Describe, Cluster)]),
     row::<SaslHandshakeRequest>("SaslHandshake").served_on(Scope::Everywhere).asks(&[]),
     row::<ApiVersionsRequest>("ApiVersions").served_on(Scope::Everywhere).asks(&[]),
     forwarded_row::<CreateTopicsRequest>("CreateTopics").asks(&[
@@ -238,10 +240,10 @@ pub static TABLE: &[Row] = &[
         (Read, Group),
         (Read, Topic),
     ]),
-    row::<DescribeAclsRequest>("DescribeAcls").served_on(Scope::Everywhere).asks(&[(Describe, Cluster)]),
+    row::<DescribeAclsRequest>("DescribeAcls").scan().served_on(Scope::Everywhere).asks(&[(Describe, Cluster)]),
     forwarded_row::<CreateAclsRequest>("CreateAcls").asks(&[(Alter, Cluster)]),
     forwarded_row::<DeleteAclsRequest>("DeleteAcls").asks(&[(Alter, Cluster)]),
-    row::<DescribeConfigsRequest>("DescribeConfigs").served_on(Scope::Everywhere).asks(&[
+    row::<DescribeConfigsRequest>("DescribeConfigs").scan().served_on(Scope::Everywhere).asks(&[
         (DescribeConfigs, Topic),
         (DescribeConfigs, Group),
         (DescribeConfigs, Cluster),
@@ -252,15 +254,16 @@ pub static TABLE: &[Row] = &[
         (AlterConfigs, Cluster),
     ]),
     row::<AlterReplicaLogDirsRequest>("AlterReplicaLogDirs").asks(&[(Alter, Cluster)]),
-    row::<DescribeLogDirsRequest>("DescribeLogDirs").asks(&[(Describe, Cluster)]),
+    row::<DescribeLogDirsRequest>("DescribeLogDirs").scan().asks(&[(Describe, Cluster)]),
     row::<SaslAuthenticateRequest>("SaslAuthenticate").served_on(Scope::Everywhere).asks(&[]),
     forwarded_row::<CreatePartitionsRequest>("CreatePartitions").asks(&[(Alter, Topic)]),
     forwarded_row::<CreateDelegationTokenRequest>("CreateDelegationToken").asks(&[(CreateTokens, User)]),
     forwarded_row::<RenewDelegationTokenRequest>("RenewDelegationToken").asks(&[]),
     forwarded_row::<ExpireDelegationTokenRequest>("ExpireDelegationToken").asks(&[]),
     row::<DescribeDelegationTokenRequest>("DescribeDelegationToken")
+        .scan()
         .asks(&[(Describe, DelegationToken), (DescribeTokens, User)]),
-    row::<DeleteGroupsRequest>("DeleteGroups").exclusive().asks(&[(Delete, Group)]),
+    row::<DeleteGroupsRequest>("DeleteGroups").scan().exclusive().asks(&[(Delete, Group)]),
     forwarded_row::<ElectLeadersRequest>("ElectLeaders").asks(&[(Alter, Cluster)]),
     forwarded_row::<IncrementalAlterConfigsRequest>("IncrementalAlterConfigs").asks(&[
         (AlterConfigs, Topic),
@@ -270,9 +273,9 @@ pub static TABLE: &[Row] = &[
     forwarded_row::<AlterPartitionReassignmentsRequest>("AlterPartitionReassignments").asks(&[(Alter, Cluster)]),
     forwarded_row::<ListPartitionReassignmentsRequest>("ListPartitionReassignments").asks(&[(Describe, Cluster)]),
     row::<OffsetDeleteRequest>("OffsetDelete").asks(&[(Delete, Group), (Read, Topic)]),
-    row::<DescribeClientQuotasRequest>("DescribeClientQuotas").asks(&[(DescribeConfigs, Cluster)]),
+    row::<DescribeClientQuotasRequest>("DescribeClientQuotas").scan().asks(&[(DescribeConfigs, Cluster)]),
     forwarded_row::<AlterClientQuotasRequest>("AlterClientQuotas").asks(&[(AlterConfigs, Cluster)]),
-    row::<DescribeUserScramCredentialsRequest>("DescribeUserScramCredentials").asks(&[(Describe, Cluster)]),
+    row::<DescribeUserScramCredentialsRequest>("DescribeUserScramCredentials").scan().asks(&[(Describe, Cluster)]),
     forwarded_row::<AlterUserScramCredentialsRequest>("AlterUserScramCredentials").asks(&[(Alter, Cluster)]),
     forwarded_row::<DescribeQuorumRequest>("DescribeQuorum").asks(&[(Describe, Cluster)]),
     row::<AlterPartitionRequest>("AlterPartition").served_on(Scope::Controller).asks(&[(ClusterAction, Cluster)]),
@@ -281,7 +284,7 @@ pub static TABLE: &[Row] = &[
     row::<DescribeClusterRequest>("DescribeCluster")
         .served_on(Scope::Everywhere)
         .asks(&[(Describe, Cluster), (Alter, Cluster)]),
-    row::<DescribeProducersRequest>("DescribeProducers").asks(&[(Read, Topic)]),
+    row::<DescribeProducersRequest>("DescribeProducers").scan().asks(&[(Read, Topic)]),
     row::<BrokerRegistrationRequest>("BrokerRegistration")
         .served_on(Scope::Controller)
         .asks(&[(ClusterAction, Cluster)]),
@@ -290,7 +293,7 @@ pub static TABLE: &[Row] = &[
     row::<DescribeTransactionsRequest>("DescribeTransactions")
         .eager_listing()
         .asks(&[(Describe, TransactionalId), (Describe, Topic)]),
-    row::<ListTransactionsRequest>("ListTransactions").asks(&[(Describe, TransactionalId)]),
+    row::<ListTransactionsRequest>("ListTransactions").scan().asks(&[(Describe, TransactionalId)]),
     row::<AllocateProducerIdsRequest>("AllocateProducerIds")
         .served_on(Scope::Controller)
         .asks(&[(ClusterAction, Cluster)]),
@@ -299,17 +302,19 @@ pub static TABLE: &[Row] = &[
         .of_feature(&GROUP_VERSION)
         .asks(&[(Read, Group), (Describe, Topic)]),
     row::<ConsumerGroupDescribeRequest>("ConsumerGroupDescribe")
+        .scan()
         .of_feature(&GROUP_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<GetTelemetrySubscriptionsRequest>("GetTelemetrySubscriptions").asks(&[]),
     row::<PushTelemetryRequest>("PushTelemetry").asks(&[]),
-    row::<ListConfigResourcesRequest>("ListConfigResources").asks(&[(DescribeConfigs, Cluster)]),
-    row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").asks(&[(Describe, Topic)]),
+    row::<ListConfigResourcesRequest>("ListConfigResources").scan().asks(&[(DescribeConfigs, Cluster)]),
+    row::<DescribeTopicPartitionsRequest>("DescribeTopicPartitions").scan().asks(&[(Describe, Topic)]),
     row::<ShareGroupHeartbeatRequest>("ShareGroupHeartbeat")
         .eager()
         .of_feature(&SHARE_VERSION)
         .asks(&[(Read, Group), (Describe, Topic)]),
     row::<ShareGroupDescribeRequest>("ShareGroupDescribe")
+        .scan()
         .of_feature(&SHARE_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<ShareFetchRequest>("ShareFetch").of_feature(&SHARE_VERSION).asks(&[(Read, Group), (Read, Topic)]),
@@ -338,6 +343,7 @@ pub static TABLE: &[Row] = &[
         (Create, Cluster),
     ]),
     row::<StreamsGroupDescribeRequest>("StreamsGroupDescribe")
+        .scan()
         .of_feature(&STREAMS_VERSION)
         .asks(&[(Describe, Group), (Describe, Topic)]),
     row::<DescribeShareGroupOffsetsRequest>("DescribeShareGroupOffsets")

@@ -90,6 +90,8 @@ pub struct Broker {
     pub quotas: Arc<Quotas>,
     /// What requests larger than a read buffer may hold together.
     pub request_budget: RequestBudget,
+    /// Bounds the requests that run off the request workers because they are large.
+    pub(crate) large_requests: Arc<tokio::sync::Semaphore>,
     /// Handles a request of this node to itself: the API's key, a version and a body in, the answer's body out.
     pub(crate) ask_here: fn(Arc<Broker>, i16, i16, Bytes) -> AnswerHere,
     pub(crate) requests: Arc<RequestMetrics>,

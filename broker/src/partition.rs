@@ -98,7 +98,7 @@ pub(crate) use view::ClientAccess;
 pub(crate) use view::IsrRequest;
 pub use view::{BrokerView, Brokers, View};
 pub(crate) use wakeups::Wakeups;
-pub(crate) use workers::Workers;
+pub(crate) use workers::{Workers, off_worker};
 
 use crate::mirror::state::MirrorState;
 use crate::tiering::state::LazyTierState;

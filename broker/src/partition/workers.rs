@@ -143,7 +143,7 @@ fn watch(workers: &Weak<Workers>, runtime: &Handle) {
 
 /// Runs `work` on this thread, after another thread has taken over the worker's tasks. Each call occupies a thread of the
 /// blocking pool, so the number of concurrent callers must be bounded.
-pub(super) fn off_worker<T>(work: impl FnOnce() -> T) -> T {
+pub(crate) fn off_worker<T>(work: impl FnOnce() -> T) -> T {
     Wakeups::deliver();
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => spawn::in_place(work),

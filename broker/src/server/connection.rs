@@ -24,8 +24,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::identity::{identify, record_header};
-use super::pre_auth;
 use super::pre_auth::LoginDeadlines;
+use super::{large_requests, pre_auth};
 use crate::api::produce::ProduceRun;
 use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::Barred;
@@ -397,7 +397,8 @@ impl Connection {
         };
         let (request, out) = (Some(request), self.responses.place());
         let start = out.len();
-        match serve(&ctx, frame.correlation_id, frame.body, out) {
+        let serve = || serve(&ctx, frame.correlation_id, frame.body, out);
+        match large_requests::serve(&self.broker.large_requests, row, frame.size, serve) {
             Served::Answered => {
                 self.responses.end(request, start);
                 self.take_pause();

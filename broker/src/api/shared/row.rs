@@ -40,6 +40,8 @@ pub struct Row {
     /// Whether that copy can cover any number of groups or transactions. If such a response is queued after another, later
     /// requests wait until it is counted.
     pub(crate) is_listing: bool,
+    /// Whether its work grows with the stored state, and not only with the request. It then runs off the request workers.
+    pub(crate) is_scan: bool,
     /// Whether this build supports the feature that the API belongs to. Otherwise it is neither advertised nor served.
     pub(crate) is_supported: bool,
     pub(crate) request_header_version: fn(i16) -> i16,
@@ -95,6 +97,7 @@ pub(crate) const fn row<H: Handler>(name: &'static str) -> Row {
         is_exclusive: false,
         is_eager: false,
         is_listing: false,
+        is_scan: false,
         is_supported: true,
         rights: None,
         request_header_version: H::header_version,
@@ -135,7 +138,11 @@ impl Row {
     }
 
     pub(crate) const fn eager_listing(self) -> Row {
-        Row { is_listing: true, ..self.eager() }
+        Row { is_listing: true, ..self.eager().scan() }
+    }
+
+    pub(crate) const fn scan(self) -> Row {
+        Row { is_scan: true, ..self }
     }
 
     /// For an API of a feature. Its handler checks the cluster's level with [`Context::check_feature`].
