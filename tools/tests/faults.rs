@@ -251,6 +251,44 @@ fn the_second_batch_does_not_overtake_a_first_one_that_is_retried() {
 }
 
 #[test]
+fn many_partitions_share_one_producer_id_and_few_requests() {
+    let topic = Topic::new("shared-requests", 300);
+    let (ids, requests) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicU32::new(0)));
+    let counters = [(ApiKey::InitProducerId, ids.clone()), (ApiKey::Produce, requests.clone())];
+    let count = move |_, asked: &mut Asked<'_>| {
+        for (_, counter) in counters.iter().filter(|(api, _)| *api == asked.api) {
+            counter.fetch_add(1, SeqCst);
+        }
+        None
+    };
+    let nodes = topic.behind(1, |_| 1, count);
+    let lines: String = (0..3000).map(|line| format!("{line}:value\n")).collect();
+    let outcome = topic.run(&nodes[0], "produce", &["-K:", "--linger-ms", "60000"], &lines);
+    assert_eq!((outcome.code, outcome.err.as_str()), (0, ""));
+    assert_eq!(topic.read().lines().count(), 3000);
+    assert_eq!(ids.load(SeqCst), 1);
+    assert!(requests.load(SeqCst) < 150, "{requests:?} requests");
+}
+
+#[test]
+fn a_partition_that_has_lost_a_batch_continues_with_a_producer_id_that_it_has_not_used() {
+    let topic = Topic::new("second-sequence", 1);
+    let batches = Arc::new(AtomicU32::new(0));
+    let reject_second = move |_, asked: &mut Asked<'_>| {
+        (asked.api == ApiKey::Produce && batches.fetch_add(1, SeqCst) == 1).then(|| {
+            // MESSAGE_TOO_LARGE
+            let partition = PartitionProduceResponse::default().with_error_code(10);
+            let topic = TopicProduceResponse::default().with_partition_responses(vec![partition]);
+            asked.reply::<ProduceRequest>(&ProduceResponse::default().with_responses(vec![topic]))
+        })
+    };
+    let nodes = topic.behind(1, |_| 1, reject_second);
+    let outcome = topic.run(&nodes[0], "produce", &["--batch-bytes", "1"], "first\nsecond\nthird\n");
+    assert_eq!(outcome.code, 1, "{}", outcome.err);
+    assert_eq!(topic.read(), "first\nthird\n");
+}
+
+#[test]
 fn records_after_an_outage_are_written() {
     let topic = Topic::new("outage", 1);
     let is_out = Arc::new(AtomicBool::new(true));

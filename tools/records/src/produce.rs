@@ -2,14 +2,16 @@
 //!
 //! A thread reads and parses lines ([`input`]), and [`check`] compares their partitions and timestamps with the
 //! topic ([`expiry`]). This task sorts them into batches by partition ([`batches`],
-//! [`jackdaw_client::partitioner`]), and one task for each partition sends them ([`sender`]). Every queue between them is bounded, so
-//! that a stream of any length takes a bounded amount of memory.
+//! [`jackdaw_client::partitioner`]), one task for each partition sends them ([`sender`]), and one for each broker combines them
+//! into requests ([`requests`]). The bytes between these are bounded, so that a stream of any length takes a bounded amount of memory.
 
 pub mod batches;
 mod check;
 mod encode;
 mod expiry;
 pub mod input;
+mod producer_id;
+mod requests;
 mod sender;
 pub mod transaction;
 

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 use jackdaw_client::partitioner::{Sticky, partition_of_key};
-use jackdaw_client::{Client, Topic};
+use jackdaw_client::{Client, Topic, text};
+use jackdaw_protocol::messages::ProduceRequest;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_terminal::output::{self, CliError};
 use jackdaw_terminal::runtime::BoxedWork;
@@ -17,6 +18,8 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::input::{Chunk, Input, Line};
+use super::producer_id::LatestId;
+use super::requests::{Destination, Requests};
 use super::sender::{Observer, PartitionSender, Sealed, Shared};
 use super::transaction::Transactions;
 
@@ -28,6 +31,8 @@ const SENDING_BYTES: usize = 32 << 20;
 const RECORD_OVERHEAD: usize = 32;
 /// How often it is looked whether the topic has other partitions or leaders.
 const REFRESH: Duration = Duration::from_secs(5);
+/// What a response may take beyond the time that the broker was given.
+const GRACE: Duration = Duration::from_secs(2);
 /// Requests have room for no longer time: 24 days, in seconds.
 const LONGEST_TIMEOUT: u64 = i32::MAX as u64 / 1000;
 
@@ -83,13 +88,22 @@ async fn write_chunks(
     chunks: mpsc::Receiver<Result<Chunk, CliError>>,
     progress: &ProgressBar,
 ) -> Result<Written, CliError> {
+    let timeout = settings.timeout.min(Duration::from_secs(LONGEST_TIMEOUT));
+    let empty = ProduceRequest::default()
+        .with_transactional_id(settings.transactions.as_ref().map(|transactions| text(&transactions.id).into()))
+        .with_acks(settings.acks)
+        .with_timeout_ms(timeout.as_millis() as i32);
+    let destination =
+        Destination { client: Arc::clone(client), topic: topic.name.clone(), empty, timeout: timeout + GRACE };
     let shared = Arc::new(Shared {
         client: Arc::clone(client),
         topic: topic.name.clone(),
         acks: settings.acks,
-        timeout: settings.timeout.min(Duration::from_secs(LONGEST_TIMEOUT)),
+        timeout,
         observer: settings.observer,
         transactions: settings.transactions,
+        producer_id: LatestId::default(),
+        requests: Requests::new(destination),
         written: AtomicU64::new(0),
         failed: AtomicU64::new(0),
     });
@@ -351,7 +365,8 @@ impl Batches {
         })
     }
 
-    /// Sends what is left, waits for every response, and ends the transaction, if any. Later records get new senders.
+    /// Sends what is left, waits for every response, and ends the transaction, if any. Only another transaction may
+    /// follow: its records get new senders, whose sequences start at 0 again.
     async fn finish(&mut self) -> Result<(), CliError> {
         self.seal_all().await;
         self.senders.clear();

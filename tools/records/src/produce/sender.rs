@@ -5,22 +5,22 @@
 //! refused: when each has its answer, the refused ones go on under a new producer id.
 
 use std::collections::VecDeque;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use jackdaw_client::{Client, ClientError, is_retriable, text, topic_name};
-use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use jackdaw_protocol::messages::{
-    InitProducerIdRequest, ProduceRequest, ProduceResponse, ResponseError, produce_response::PartitionProduceResponse,
-};
+use futures_util::future::BoxFuture;
+use jackdaw_client::{Client, ClientError, is_retriable};
+use jackdaw_protocol::messages::ResponseError;
+use jackdaw_protocol::messages::produce_response::PartitionProduceResponse;
 use jackdaw_protocol::records::{Batch, BatchBuilder, stamp_producer};
 use jackdaw_terminal::output;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::Instant;
 
+use super::producer_id::{LatestId, ProducerId};
+use super::requests::{BatchResult, Requests};
 use super::transaction::Transactions;
 
 /// What brokers remember of a producer, hence how many batches may be under way (KIP-98).
@@ -30,8 +30,6 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const SILENCE: Duration = Duration::from_secs(2);
 /// After so long it is looked whether the connection is dead.
 const LONG: Duration = Duration::from_secs(10);
-/// What an answer may take beyond the time that the broker was given.
-const GRACE: Duration = Duration::from_secs(2);
 
 /// Receives the line numbers of each acknowledged batch.
 pub(crate) type Observer = Arc<dyn Fn(&[u64]) + Send + Sync>;
@@ -45,6 +43,8 @@ pub(super) struct Shared {
     pub(super) timeout: Duration,
     pub(super) observer: Option<Observer>,
     pub(super) transactions: Option<Transactions>,
+    pub(super) producer_id: LatestId,
+    pub(super) requests: Requests,
     pub(super) written: AtomicU64,
     pub(super) failed: AtomicU64,
 }
@@ -57,7 +57,7 @@ pub(super) struct Sealed {
     pub(super) budget: OwnedSemaphorePermit,
 }
 
-type Answering = Pin<Box<dyn Future<Output = Result<ProduceResponse, ClientError>> + Send + Sync>>;
+type Answering = BoxFuture<'static, BatchResult>;
 
 struct InFlight {
     bytes: Bytes,
@@ -81,6 +81,8 @@ pub(super) struct PartitionSender {
     shared: Arc<Shared>,
     partition: i32,
     identity: Option<Identity>,
+    /// The producer id of the latest sequence, also after its end.
+    used_id: Option<ProducerId>,
     in_flight: VecDeque<InFlight>,
     /// A batch of this identity was lost: the broker refuses those behind it.
     has_gap: bool,
@@ -96,7 +98,17 @@ impl PartitionSender {
     pub(super) fn new(shared: Arc<Shared>, partition: i32) -> PartitionSender {
         let (in_flight, held, to_restamp) = (VecDeque::new(), Vec::new(), VecDeque::new());
         let (has_gap, is_known) = (false, false);
-        PartitionSender { shared, partition, identity: None, in_flight, has_gap, held, to_restamp, is_known }
+        PartitionSender {
+            shared,
+            partition,
+            identity: None,
+            used_id: None,
+            in_flight,
+            has_gap,
+            held,
+            to_restamp,
+            is_known,
+        }
     }
 
     /// The first batch of an identity is sent alone. Kafka accepts any sequence number from a producer that it does not know,
@@ -138,7 +150,7 @@ impl PartitionSender {
             }
         }
         let bytes = builder.build();
-        let (leader, answer) = self.transmit(bytes.clone()).await;
+        let (leader, answer) = Self::transmit(&self.shared, self.partition, bytes.clone()).await;
         let since = Instant::now();
         let batch = InFlight { bytes, lines: sealed.lines, since, leader, answer, _budget: sealed.budget };
         self.in_flight.push_back(batch);
@@ -155,7 +167,7 @@ impl PartitionSender {
         Ok(current)
     }
 
-    async fn new_identity(&self) -> Result<Identity, ClientError> {
+    async fn new_identity(&mut self) -> Result<Identity, ClientError> {
         if let Some(transactions) = &self.shared.transactions {
             // After a lost batch, the sequence cannot restart within the epoch.
             if self.shared.failed.load(Ordering::Relaxed) > 0 {
@@ -165,90 +177,42 @@ impl PartitionSender {
             let (id, epoch) = transactions.producer();
             return Ok(Identity { id, epoch, next_sequence: 0 });
         }
-        let deadline = Instant::now() + self.shared.timeout;
-        let request = InitProducerIdRequest::default()
-            .with_transactional_id(None)
-            .with_producer_id((-1).into())
-            .with_producer_epoch(-1);
-        loop {
-            let asked = async {
-                let answer = self.shared.client.ask(&request).await?;
-                ClientError::check("producer id", answer.error_code, None)?;
-                Ok(Identity { id: answer.producer_id.0, epoch: answer.producer_epoch, next_sequence: 0 })
-            };
-            match asked.await {
-                Err(error) if ClientError::is_retriable(&error) && Instant::now() < deadline => {
-                    tokio::time::sleep(RETRY_BACKOFF).await;
-                }
-                result => return result,
-            }
-        }
+        let Shared { producer_id, client, timeout, .. } = &*self.shared;
+        let (id, epoch) = producer_id.after(self.used_id, client, *timeout).await?;
+        self.used_id = Some((id, epoch));
+        Ok(Identity { id, epoch, next_sequence: 0 })
     }
 
     /// Writes a batch to the leader, and says who that is; errors are found in the answer.
-    async fn transmit(&self, bytes: Bytes) -> (i32, Answering) {
-        let leader = match self.shared.client.leader(&self.shared.topic, self.partition).await {
+    async fn transmit(shared: &Shared, partition: i32, bytes: Bytes) -> (i32, Answering) {
+        let Shared { client, topic, requests, .. } = shared;
+        let leader = match client.leader(topic, partition).await {
             Ok(leader) => leader,
             Err(error) => return (-1, Box::pin(async { Err(error) })),
         };
-        match self.send_to(leader, bytes).await {
-            Ok(answer) => (leader, answer),
-            Err(error) => (leader, Box::pin(async { Err(error) })),
-        }
-    }
-
-    async fn send_to(&self, leader: i32, bytes: Bytes) -> Result<Answering, ClientError> {
-        let shared = &self.shared;
-        let connection = shared.client.broker(leader).await?;
-        let data = PartitionProduceData::default().with_index(self.partition).with_records(Some(bytes.clone()));
-        let topic = TopicProduceData::default().with_name(topic_name(&shared.topic)).with_partition_data(vec![data]);
-        let request = ProduceRequest::default()
-            .with_transactional_id(shared.transactions.as_ref().map(|transactions| text(&transactions.id).into()))
-            .with_acks(shared.acks)
-            .with_timeout_ms(shared.timeout.as_millis() as i32)
-            .with_topic_data(vec![topic]);
-        if shared.acks == 0 {
-            self.while_leading(leader, connection.send_unanswered(&request, [bytes])).await?;
-            return Ok(Box::pin(async { Ok(ProduceResponse::default()) }));
-        }
-        let answer = self.while_leading(leader, connection.start(&request, [bytes])).await?;
-        let patience = shared.timeout + GRACE;
-        Ok(Box::pin(answer.wait(patience)))
-    }
-
-    /// Waits until a batch is written, as long as this broker leads: a frozen one takes nothing more once the buffers
-    /// between are full, and one whose quota is used up nothing for a while.
-    async fn while_leading<T>(
-        &self,
-        leader: i32,
-        writing: impl Future<Output = Result<T, ClientError>>,
-    ) -> Result<T, ClientError> {
-        let Shared { client, topic, .. } = &*self.shared;
-        // The writing goes on beside it: the question may have to wait for its turn on the same connection.
+        // A frozen broker takes nothing more once the buffers between are full, and one whose quota is used up nothing for a
+        // while. The write continues meanwhile, because the Metadata request may have to wait for it on the same connection.
         let moved = async {
             loop {
                 tokio::time::sleep(SILENCE).await;
                 client.forget_leader(topic).await;
-                if client.leader(topic, self.partition).await.is_ok_and(|now| now != leader) {
-                    return;
+                if client.leader(topic, partition).await.is_ok_and(|now| now != leader) {
+                    return ClientError::NoLeader { what: format!("{topic}[{partition}] at broker {leader}") };
                 }
             }
         };
         tokio::select! {
-            written = writing => written,
-            () = moved => {
-                let what = format!("{topic}[{}] at broker {leader}", self.partition);
-                Err(ClientError::NoLeader { what })
-            }
+            answer = requests.write(leader, partition, bytes) => (leader, answer),
+            error = moved => (leader, Box::pin(async { Err(error) })),
         }
     }
 
     /// Takes the answer to the oldest batch.
-    async fn settle(&mut self, answer: Result<ProduceResponse, ClientError>) {
+    async fn settle(&mut self, answer: BatchResult) {
         let Some(oldest) = self.in_flight.front() else { return };
         let expired = oldest.since.elapsed() > self.shared.timeout;
         let result = match answer {
-            Ok(response) => result(&response, expired),
+            Ok(response) => result(response, expired),
             Err(error) if error.is_retriable() && !expired => SendResult::Again,
             Err(error) => SendResult::Unreachable(error),
         };
@@ -312,7 +276,7 @@ impl PartitionSender {
     /// Sends everything under way once more, in order. Answers to the earlier attempts are not waited for.
     async fn send_again(&mut self) {
         for index in 0..self.in_flight.len() {
-            let sent = self.transmit(self.in_flight[index].bytes.clone()).await;
+            let sent = Self::transmit(&self.shared, self.partition, self.in_flight[index].bytes.clone()).await;
             let batch = &mut self.in_flight[index];
             (batch.leader, batch.answer) = sent;
         }
@@ -330,7 +294,7 @@ impl PartitionSender {
             Err(error) => return self.lose(&batch.lines, &error),
         }
         batch.since = Instant::now();
-        (batch.leader, batch.answer) = self.transmit(batch.bytes.clone()).await;
+        (batch.leader, batch.answer) = Self::transmit(&self.shared, self.partition, batch.bytes.clone()).await;
         self.in_flight.push_back(batch);
     }
 
@@ -360,7 +324,7 @@ impl PartitionSender {
     }
 }
 
-async fn first_answer(in_flight: &mut VecDeque<InFlight>) -> Result<ProduceResponse, ClientError> {
+async fn first_answer(in_flight: &mut VecDeque<InFlight>) -> BatchResult {
     match in_flight.front_mut() {
         Some(batch) => (&mut batch.answer).await,
         None => std::future::pending().await,
@@ -376,18 +340,14 @@ enum SendResult {
     Unreachable(ClientError),
 }
 
-fn result(response: &ProduceResponse, expired: bool) -> SendResult {
-    let Some(partition) = response.responses.iter().flat_map(|topic| &topic.partition_responses).next() else {
-        // Only acks=0 has no answer.
-        return SendResult::Written;
-    };
+fn result(partition: PartitionProduceResponse, expired: bool) -> SendResult {
     match partition.error_code {
         0 => SendResult::Written,
         // Written by an earlier attempt, so long ago that the broker forgot its offset.
         code if code == ResponseError::DuplicateSequenceNumber.code() => SendResult::Written,
         code if is_retriable(code) && !expired => SendResult::Again,
         code if code == ResponseError::ConcurrentTransactions.code() && !expired => SendResult::Again,
-        _ => SendResult::Refused(partition.clone()),
+        _ => SendResult::Refused(partition),
     }
 }
 
