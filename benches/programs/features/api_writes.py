@@ -10,7 +10,7 @@ from dataset import LITERAL, SMALL, TIMEOUT_MS, TOPIC, acl, create_request, quot
 from messages import Connection, batch, produce_request
 from stage import PASSWORD, Stage, Step, expect
 
-SET = 0
+SET, CLIENT_METRICS = 0, 16
 
 
 def api_step(run: Callable[[Stage], object], *names: str) -> Step:
@@ -86,6 +86,11 @@ def tokens(stage: Stage) -> None:
 
 
 def telemetry(stage: Stage) -> None:
+    configs = [{"name": "metrics", "value": "org.apache.kafka.", "config_operation": SET}]
+    resource = {"resource_type": CLIENT_METRICS, "resource_name": "all", "configs": configs}
+    stage.connection.call("IncrementalAlterConfigs", {"resources": [resource]})
+    # The broker offers these APIs only while a subscription exists.
+    stage.connection = Connection(stage.broker.address)
     response = stage.request("api GetTelemetrySubscriptions", {})
     client = {"client_instance_id": response.client_instance_id, "subscription_id": response.subscription_id}
     stage.request("api PushTelemetry: no metrics", {**client, "metrics": b""})

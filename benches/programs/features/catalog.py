@@ -16,6 +16,15 @@ REASONS = {
         *("api AllocateProducerIds", "api *ShareGroupState", "api ReadShareGroupStateSummary"),
         *("api ReportMirrorPartitions", "api AdvanceTieredHeads", "api SyncSchemas", "api PrepareHandover"),
     ],
+    "only Jackdaw's commands send it, so its cost is part of their rows": [
+        *("api DescribeClients", "api DescribeNode", "api AlterMirror", "api DescribeMirrors"),
+        *("api DescribeDeletedTopics", "api AlterDeletedTopic"),
+    ],
+    "the same program as `serve`": ["command kafka-server-start"],
+    "it serves requests, so its cost is part of their rows": [
+        *("task listener", "task metrics-listener", "task schema-listener", "task flusher"),
+        *("task metadata-publisher", "task log-worker"),
+    ],
     "a load generator or a test, whose duration the user sets": [
         *("command bench *", "command chaos *", "command kafka-*-perf-test"),
     ],

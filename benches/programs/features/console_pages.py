@@ -9,15 +9,36 @@ from collections.abc import Sequence
 from urllib.parse import urlencode
 
 from dataset import DEEP, LONG, SMALL, SMALL_GROUP, WIDE, WIDE_GROUP, schema
-from stage import Stage, Step, expect, fetch
+from stage import PASSWORD, Stage, Step, expect, fetch, send
 
 FORM = "application/x-www-form-urlencoded"
+TOKEN, SEE_OTHER = 2 * PASSWORD, 303
 
 
 def start(stage: Stage) -> None:
     if not stage.console_process.pid:
         command = [stage.binary, "console", "--listen", stage.console, "-b", stage.broker.address, "--profile", ""]
-        stage.console_process.launch([*command, "--schema-registry", stage.registry_url], "")
+        (token := stage.directory / "token").write_text(TOKEN)
+        options = ["--schema-registry", stage.registry_url, "--token-file", str(token)]
+        stage.console_process.launch([*command, *options], "")
+        stage.console_headers = {"Content_Type": FORM, "Origin": f"http://{stage.console}"}
+        stage.console_headers["Cookie"] = post_for_cookie(stage, "/sign-in")
+
+
+def post_for_cookie(stage: Stage, path: str) -> str:
+    response, _ = send(stage.console, "POST", path, urlencode({"token": TOKEN}), **stage.console_headers)
+    cookie = response.getheader("Set-Cookie", "")
+    expect(response.status == SEE_OTHER and cookie, f"a redirect with a cookie instead of status {response.status}")
+    return cookie.split(";")[0]
+
+
+def sessions(stage: Stage) -> None:
+    start(stage)
+    with stage.measure("console POST /sign-out"):
+        post_for_cookie(stage, "/sign-out")
+    get(stage, "/sign-in")
+    with stage.measure("console POST /sign-in"):
+        stage.console_headers["Cookie"] = post_for_cookie(stage, "/sign-in")
 
 
 def stop(stage: Stage) -> None:
@@ -30,7 +51,7 @@ def stop(stage: Stage) -> None:
 def get(stage: Stage, name: str, *values: object, query: str = "") -> str:
     start(stage)
     path = name.split(":")[0].replace("*", "{}").format(*values) + query
-    content = stage.http(f"console GET {name}", stage.console, "GET", path)
+    content = stage.http(f"console GET {name}", stage.console, "GET", path, **stage.console_headers)
     # A page reports a request that failed in a notice, and still has the status 200.
     problem = re.search(r'<details class="notice warn".*?</details>', content, re.DOTALL)
     expect(not problem, f"a complete page: {problem and text_of(problem[0])}")
@@ -47,13 +68,18 @@ def page(name: str, *values: object, query: str = "") -> Step:
 
 def submit(stage: Stage, route: str, path: str, fields: dict[str, str]) -> None:
     start(stage)
-    headers = {"Content_Type": FORM, "Origin": f"http://{stage.console}"}
-    content = fetch(stage.console, "GET", path).decode()
+    headers = stage.console_headers
+    content = fetch(stage.console, "GET", path, **headers).decode()
     for case in ("preview", "confirmation"):
         inputs = re.findall(r'<(?:input type="hidden"|button class="[^"]*") name="(\w+)" value="([^"]*)"', content)
         kept = {name: html.unescape(value) for name, value in inputs if case != "preview" or name == "once"}
         body = urlencode({**kept, **fields})
-        content = stage.http(f"console POST {route}: {case}", stage.console, "POST", path, body, **headers)
+        with stage.measure(f"console POST {route}: {case}") as sample:
+            response, data = send(stage.console, "POST", path, body, **headers)
+            expect(response.status in (200, SEE_OTHER), f"success instead of {text_of(data.decode())}")
+            if response.status == SEE_OTHER:
+                data = fetch(stage.console, "GET", response.getheader("Location", ""), **headers)
+        content, sample.payload = data.decode(), len(data)
     expect('class="notice good"' in content, f"a confirmation: {text_of(content)}")
 
 
@@ -68,7 +94,7 @@ def change(route: str, path: str = "", before: Sequence[str] = (), link: str = "
         target = (path or route).replace("*", "NEW").replace("NEW", new)
         if link:
             start(stage)
-            listing = fetch(stage.console, "GET", link.replace("NEW", new)).decode()
+            listing = fetch(stage.console, "GET", link.replace("NEW", new), **stage.console_headers).decode()
             links = re.findall(
                 f'href="({route.replace("*", "[^/]+")}[^"]*)"', listing.partition(f">{new}<")[2] or listing
             )
@@ -103,6 +129,7 @@ READS = [
     page("/groups/detail: a wide topic", query=f"?name={WIDE_GROUP}"),
     page("/groups/reset", query=f"?name={WIDE_GROUP}"),
     page("/assets/*", "console.css"),
+    Step(["console POST /sign-out", "console GET /sign-in", "console POST /sign-in"], sessions),
 ]
 JOIN = ["group reset NEW small --offset beginning --yes"]
 WRITES = [

@@ -104,10 +104,10 @@ class Dataset:
             records = batch(self.records())
             connection.call("Produce", produce_request({name: dict.fromkeys(range(n), records) for name, n in chunk}))
 
-    def fill_segments(self, connection: Connection, topic: str, count: int) -> None:
+    def fill_segments(self, connection: Connection, topic: str, count: int, age_ms: int = 0) -> None:
         """Each batch is newer than the previous one by more than `segment.ms`, so it starts a segment."""
         for number in range(count):
-            records = batch(self.records(), self.first_timestamp_ms + 2 * SEGMENT_MS * number)
+            records = batch(self.records(), self.first_timestamp_ms - age_ms + 2 * SEGMENT_MS * number)
             connection.call("Produce", produce_request({topic: {0: records}}, acks=1))
 
     def offsets_request(self, topics: dict[str, int], timestamp: int) -> Fields:
@@ -164,6 +164,8 @@ class Dataset:
             key = {"keytype": "SCHEMA", "subject": subject, "version": version, "magic": 1}
             value = {"subject": subject, "version": version, "id": schema_id, "schema": text, "deleted": False}
             records.append((json.dumps(key).encode(), json.dumps(value).encode()))
-        self.create(connection, {"_schemas": 1}, {"cleanup.policy": "compact"})
+        self.create(
+            connection, {"_schemas": 1}, {"cleanup.policy": "compact", "unclean.leader.election.enable": "false"}
+        )
         for chunk in chunks(records, 1000):
             connection.call("Produce", produce_request({"_schemas": {0: batch(chunk)}}))

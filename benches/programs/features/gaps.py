@@ -46,7 +46,7 @@ def worst_gap(row: Row, usual_wait: float, by_cpu: bool) -> tuple[float, str]:
         return float("inf"), "failed"
 
     def cost(sample: Sample) -> float:
-        return max(MIN_SECONDS, cpu(sample) if by_cpu else sample.seconds)
+        return max(MIN_SECONDS, cpu(sample) if by_cpu or sample.has_fixed_time else sample.seconds)
 
     limit = GROWTH if large.payload > GROWTH_OF_SAME_RESULT * usual.payload else GROWTH_OF_SAME_RESULT
     gaps = {

@@ -157,7 +157,10 @@ class Connection:
 
     def call(self, api: str, fields: Fields, expected: Iterable[int] = ()) -> Any:
         """An untimed request, which is retried while the broker is not ready for it."""
-        frame, deadline = self.encode(api, fields), time.monotonic() + TIMEOUT_S
+        return self.retry(api, self.encode(api, fields), expected)
+
+    def retry(self, api: str, frame: bytes, expected: Iterable[int] = ()) -> Any:
+        deadline = time.monotonic() + TIMEOUT_S
         while True:
             try:
                 return self.decode(api, self.exchange(frame), expected)

@@ -9,7 +9,7 @@ import shlex
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -22,17 +22,17 @@ from usage import Counters, Sample, run_command
 
 PASSWORD = secrets.token_hex(8)
 JAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required"
-SETTINGS = [
+AUTHORIZER = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "allow.everyone.if.no.acl.found=true",
+]
+SETTINGS = [
+    *AUTHORIZER,
     "auto.create.topics.enable=false",
     "group.initial.rebalance.delay.ms=0",
     "sasl.enabled.mechanisms=PLAIN",
     f'listener.name.sasl_plaintext.plain.sasl.jaas.config={JAAS} user_admin="{PASSWORD}";',
     f"delegation.token.secret.key={secrets.token_hex(16)}",
-    "log.cleaner.backoff.ms=1000",
-    "log.retention.check.interval.ms=1000",
-    "log.initial.task.delay.ms=1000",
 ]
 
 
@@ -57,6 +57,7 @@ class Stage:
         self.settings = list(SETTINGS)
         self.broker = Broker(system, directory, binary, self.settings, ("PLAINTEXT", "SASL_PLAINTEXT"))
         self.console_process = Server("console", directory / "console.log")
+        self.console_headers: dict[str, str] = {}
         # More brokers whose work counts, such as the target of a mirror.
         self.other_brokers: list[Broker] = []
 
@@ -162,16 +163,15 @@ class Stage:
 
     def command(self, row: str, line: str, stdin: str = os.devnull, codes: Sequence[int] = (0,)) -> str:
         """Runs a command, which is timed if it has a row, and returns its output."""
-        words, env = self.words(line), self.environment()
-        if row:
-            with self.measure(row, system="kcat" if words[0] == "kcat" else "") as sample:
-                code, output, errors = run_command(words, self.directory, env, sample, stdin)
-        else:
-            code, output, errors = run_command(words, self.directory, env, Sample(), stdin)
-        # Some of Kafka's tools print an exception and exit with 0.
-        if code not in codes or "Exception" in errors or output.lstrip().startswith("Error"):
-            raise Failure(f"`{line[:60]}` exited with {code}: {(errors or output).strip()[-300:]}")
-        return output
+        if not row:
+            return self.run(line, Sample(), stdin, codes)
+        words = self.words(line)
+        with self.measure(row, system="kcat" if words[0] == "kcat" else "") as sample:
+            result = run_command(words, self.directory, self.environment(), sample, stdin)
+        return checked(line, codes, *result)
+
+    def run(self, line: str, sample: Sample, stdin: str = os.devnull, codes: Sequence[int] = (0,)) -> str:
+        return checked(line, codes, *run_command(self.words(line), self.directory, self.environment(), sample, stdin))
 
     def http(self, row: str, address: str, method: str, path: str, body: str | None = None, **headers: str) -> str:
         with self.measure(row, requests=None if address == self.console else 1) as sample:
@@ -180,14 +180,25 @@ class Stage:
         return content.decode(errors="replace")
 
 
-def fetch(address: str, method: str, path: str, body: str | None = None, **headers: str) -> bytes:
+def checked(line: str, codes: Sequence[int], code: int, output: str, errors: str) -> str:
+    # Some of Kafka's tools print an exception and exit with 0.
+    if code not in codes or "Exception" in errors or output.lstrip().startswith("Error"):
+        raise Failure(f"`{line[:60]}` exited with {code}: {(errors or output).strip()[-300:]}")
+    return output
+
+
+def send(address: str, method: str, path: str, body: str | None = None, **headers: str) -> tuple[HTTPResponse, bytes]:
     connection = HTTPConnection(address, timeout=TIMEOUT_S)
     try:
         connection.request(method, path, body, {name.replace("_", "-"): value for name, value in headers.items()})
         response = connection.getresponse()
-        content = response.read()
+        return response, response.read()
     finally:
         connection.close()
+
+
+def fetch(address: str, method: str, path: str, body: str | None = None, **headers: str) -> bytes:
+    response, content = send(address, method, path, body, **headers)
     if response.status not in (200, 204):
         text = re.sub(r"(<[^>]*>|\s)+", " ", content.decode(errors="replace").split("<main")[-1])
         raise Failure(f"{method} {path} returned {response.status}: {text[:300]}")

@@ -30,6 +30,8 @@ class Sample:
     longest_wait: float | None = None
     # The bytes of the input and the result. They decide how much the row may grow.
     payload: float = 0
+    # The row watches for a fixed time, so only its CPU time can grow.
+    has_fixed_time: bool = False
 
 
 def bytes_read(pid: int) -> int:

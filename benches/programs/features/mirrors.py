@@ -1,0 +1,62 @@
+"""A mirror of all generated topics and groups, into a second broker. The costs of both brokers count."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+from dataset import SMALL, WIDE, scram_request
+from launcher import Broker
+from messages import Connection, Rejected
+from stage import AUTHORIZER, Stage, Step, wait_until
+
+COPY = "task mirror-copier: the first copy of all partitions"
+# The arguments of each command, in the order in which they run.
+LINES = {
+    "list": "",
+    "describe": "copy",
+    "alter": "copy --throttle 100MiB --yes",
+    "pause": "copy --yes",
+    "resume": "copy --yes",
+    "verify": "copy",
+    "copy-acls": "copy --yes",
+    "copy-quotas": "copy --yes",
+    "check": "copy --quiet 0s",
+    "failover": f"copy {SMALL} --yes",
+    "promote": "copy --quiet 0s --yes",
+    "delete": "copy --yes",
+}
+
+
+def end_offsets(connection: Connection, frame: bytes) -> int:
+    try:
+        response = connection.decode("ListOffsets", connection.exchange(frame))
+    except Rejected:
+        return -1
+    return sum(partition.offset for topic in response.topics for partition in topic.partitions)
+
+
+def migrate(stage: Stage, target: Broker) -> None:
+    frame = stage.connection.encode("ListOffsets", stage.data.offsets_request(stage.data.topics, -1))
+    total, connection = end_offsets(stage.connection, frame), Connection(target.address)
+    # `mirror check` requires the users of the source.
+    connection.call("AlterUserScramCredentials", scram_request(stage.data.users))
+    topics = f"--topics 'topic-*,{WIDE},{SMALL}' --groups 'group-*'"
+    stage.command("command mirror create", f"mirror create copy --from BROKER {topics} --yes -b {target.address}")
+    with closing(connection.socket), stage.measure(COPY):
+        wait_until(lambda: end_offsets(connection, frame) == total, "all records at the target", pause_s=0.25)
+    for verb, arguments in LINES.items():
+        stage.command(f"command mirror {verb}", f"mirror {verb} {arguments} -b {target.address}")
+    for row in (COPY, *(f"command mirror {verb}" for verb in ("create", "verify", "check", "promote"))):
+        stage.count_as_growing(row)
+
+
+def run(stage: Stage) -> None:
+    target = Broker("jackdaw", stage.directory / "target", stage.binary, AUTHORIZER).start()
+    stage.other_brokers.append(target)
+    try:
+        migrate(stage, target)
+    finally:
+        stage.other_brokers.pop().stop()
+
+
+STEPS = [Step([*(f"command mirror {verb}" for verb in ("create", *LINES)), COPY], run, repeatable=False)]
