@@ -8,9 +8,10 @@ from api_reads import entries, indexes
 from api_writes import api_step
 from dataset import SMALL, WIDE
 from messages import Fields, batch, produce_request
-from stage import Stage, expect, wait_until
+from stage import Stage, Step, expect, wait_until
 
 MEMBER_ID_REQUIRED, LEAVE, ACCEPT = 79, -1, 1
+COMPLETION, ABORT = "task transaction-markers: a commit on a wide topic", "command txn abort: a wide topic"
 
 
 def offsets(stage: Stage) -> None:
@@ -107,20 +108,58 @@ def share_records(stage: Stage) -> None:
     stage.request("api DeleteShareGroupOffsets", {**group, "topics": [{"topic_name": WIDE}]})
 
 
+def add_request(stage: Stage, producer: Fields) -> Fields:
+    fields = {**producer, "topics": indexes(stage.data.wide, "name", "partitions")}
+    return {f"v3_and_below_{name}": value for name, value in fields.items()}
+
+
+def write_request(stage: Stage, producer: Fields) -> Fields:
+    records = batch(stage.data.records(), producer=(producer["producer_id"], producer["producer_epoch"]))
+    request = produce_request({WIDE: dict.fromkeys(range(stage.data.topics[WIDE]), records)})
+    return {**request, "transactional_id": producer["transactional_id"]}
+
+
 def transaction(stage: Stage) -> None:
     data = stage.data
     (name,) = data.names("txn", 1)
     it = stage.request("api InitProducerId", {"transactional_id": name, "transaction_timeout_ms": 60_000})
     producer = {"transactional_id": name, "producer_id": it.producer_id, "producer_epoch": it.producer_epoch}
-    added = {**producer, "topics": indexes(data.wide, "name", "partitions")}
-    stage.request("api AddPartitionsToTxn: a wide topic", {f"v3_and_below_{key}": added[key] for key in added})
-    records = batch(data.records(), producer=(it.producer_id, it.producer_epoch))
-    written = produce_request({WIDE: dict.fromkeys(range(data.topics[WIDE]), records)})
-    stage.request("api Produce: a transaction on a wide topic", {**written, "transactional_id": name})
+    stage.request("api AddPartitionsToTxn: a wide topic", add_request(stage, producer))
+    stage.request("api Produce: a transaction on a wide topic", write_request(stage, producer))
     stage.request("api AddOffsetsToTxn", {**producer, "group_id": name})
     committed = entries(data.wide, "name", "partition_index", committed_offset=1)
     stage.request("api TxnOffsetCommit: a wide topic", {**producer, "group_id": name, "topics": committed})
     stage.request("api EndTxn", {**producer, "committed": True})
+
+
+def open_transaction(stage: Stage) -> tuple[Fields, int]:
+    """Writes to every partition of the wide topic. Returns the producer, and its first offset in partition 0."""
+    data, call = stage.data, stage.connection.call
+    (name,) = data.names("txn", 1)
+    it = call("InitProducerId", {"transactional_id": name, "transaction_timeout_ms": 60_000})
+    producer = {"transactional_id": name, "producer_id": it.producer_id, "producer_epoch": it.producer_epoch}
+    call("AddPartitionsToTxn", add_request(stage, producer))
+    partitions = call("Produce", write_request(stage, producer)).responses[0].partition_responses
+    return producer, next(it.base_offset for it in partitions if it.index == 0)
+
+
+def completion(stage: Stage) -> None:
+    producer, _ = open_transaction(stage)
+    described = {"transactional_ids": [producer["transactional_id"]]}
+
+    def is_complete() -> bool:
+        (state,) = stage.connection.call("DescribeTransactions", described).transaction_states
+        return bool(state.transaction_state == "CompleteCommit")
+
+    with stage.measure(COMPLETION):
+        stage.connection.call("EndTxn", {**producer, "committed": True})
+        wait_until(is_complete, "a complete transaction", pause_s=0.002)
+    stage.count_as_growing(COMPLETION)
+
+
+def abort(stage: Stage) -> None:
+    stage.command(ABORT, f"txn abort {WIDE} 0 --start-offset {open_transaction(stage)[1]} --yes")
+    stage.count_as_growing(ABORT)
 
 
 def markers(stage: Stage) -> None:
@@ -161,4 +200,6 @@ STEPS = [
         "EndTxn",
     ),
     api_step(markers, "WriteTxnMarkers: a wide topic"),
+    Step([COMPLETION], completion, on_kafka=True),
+    Step([ABORT], abort),
 ]

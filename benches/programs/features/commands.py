@@ -117,6 +117,7 @@ TOPICS, GROUPS, CONFIGS = f"kafka-topics {B}", f"kafka-consumer-groups {B}", f"k
 CREATE, CREATE_WIDE = "topic create {new} -p 1", "topic create {new} -p {width}"
 DELETE = "topic delete {new} --yes --purge"
 JOIN = "group reset {new} wide --offset beginning --yes"
+UPGRADE = "feature upgrade transaction.version=2 --yes"
 REGISTER = "schema register {new} deep.avsc"
 ACL = "--topic {new} --allow-principal User:{new} --operation read"
 QUOTA = "--user {new} producer_byte_rate"
@@ -263,6 +264,9 @@ WRITES = [
     command(
         "config unset", "--topic small segment.ms --yes", before=["config set --topic small segment.ms=9000000 --yes"]
     ),
+    command("feature downgrade", "transaction.version=1 --yes", after=[UPGRADE]),
+    command("feature disable", "transaction.version --yes", after=[UPGRADE]),
+    command("feature upgrade", "transaction.version=2 --yes", before=["feature downgrade transaction.version=1 --yes"]),
     command("user add", "{new} --password-file password"),
     command("user remove", "{new} --yes", before=["user add {new} --password-file password"]),
     command("acl add", ACL, f"kafka-acls {B} --add {ACL}"),

@@ -7,7 +7,7 @@ from contextlib import closing
 from dataset import SMALL, WIDE, scram_request
 from launcher import Broker
 from messages import Connection, Rejected
-from stage import AUTHORIZER, Stage, Step, wait_until
+from stage import COMMON, Stage, Step, wait_until
 
 COPY = "task mirror-copier: the first copy of all partitions"
 # The arguments of each command, in the order in which they run.
@@ -39,7 +39,8 @@ def migrate(stage: Stage, target: Broker) -> None:
     frame = stage.connection.encode("ListOffsets", stage.data.offsets_request(stage.data.topics, -1))
     total, connection = end_offsets(stage.connection, frame), Connection(target.address)
     # `mirror check` requires the users of the source.
-    connection.call("AlterUserScramCredentials", scram_request(stage.data.users))
+    users = stage.connection.call("DescribeUserScramCredentials", {"users": None}).results
+    connection.call("AlterUserScramCredentials", scram_request([it.user for it in users]))
     topics = f"--topics 'topic-*,{WIDE},{SMALL}' --groups 'group-*'"
     stage.command("command mirror create", f"mirror create copy --from BROKER {topics} --yes -b {target.address}")
     with closing(connection.socket), stage.measure(COPY):
@@ -51,7 +52,7 @@ def migrate(stage: Stage, target: Broker) -> None:
 
 
 def run(stage: Stage) -> None:
-    target = Broker("jackdaw", stage.directory / "target", stage.binary, AUTHORIZER).start()
+    target = Broker("jackdaw", stage.directory / "target", stage.binary, COMMON).start()
     stage.other_brokers.append(target)
     try:
         migrate(stage, target)

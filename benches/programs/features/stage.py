@@ -22,13 +22,13 @@ from usage import Counters, Sample, run_command
 
 PASSWORD = secrets.token_hex(8)
 JAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required"
-AUTHORIZER = [
+COMMON = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "allow.everyone.if.no.acl.found=true",
+    "auto.create.topics.enable=false",
 ]
 SETTINGS = [
-    *AUTHORIZER,
-    "auto.create.topics.enable=false",
+    *COMMON,
     "group.initial.rebalance.delay.ms=0",
     "sasl.enabled.mechanisms=PLAIN",
     f'listener.name.sasl_plaintext.plain.sasl.jaas.config={JAAS} user_admin="{PASSWORD}";',
@@ -183,7 +183,7 @@ class Stage:
 def checked(line: str, codes: Sequence[int], code: int, output: str, errors: str) -> str:
     # Some of Kafka's tools print an exception and exit with 0.
     if code not in codes or "Exception" in errors or output.lstrip().startswith("Error"):
-        raise Failure(f"`{line[:60]}` exited with {code}: {(errors or output).strip()[-300:]}")
+        raise Failure(f"`{line[:60]}` exited with {code}: {' '.join((errors or output).split())[:600]}")
     return output
 
 
