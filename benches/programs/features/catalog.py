@@ -25,6 +25,10 @@ REASONS = {
         *("task listener", "task metrics-listener", "task schema-listener", "task flusher"),
         *("task metadata-publisher", "task log-worker"),
     ],
+    "a timer of at most 10 s, so its checks are part of the row of an idle broker": [
+        *("task heap-trimming", "task discarded-records", "task watchdog", "task missing-logs"),
+        *("task corruption-checks", "task heartbeats", "task fencing"),
+    ],
     "a load generator or a test, whose duration the user sets": [
         *("command bench *", "command chaos *", "command kafka-*-perf-test"),
     ],

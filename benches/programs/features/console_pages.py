@@ -15,9 +15,18 @@ FORM = "application/x-www-form-urlencoded"
 TOKEN, SEE_OTHER = 2 * PASSWORD, 303
 
 
-def start(stage: Stage) -> None:
+def start(stage: Stage, broker: str = "") -> None:
     if not stage.console_process.pid:
-        command = [stage.binary, "console", "--listen", stage.console, "-b", stage.broker.address, "--profile", ""]
+        command = [
+            stage.binary,
+            "console",
+            "--listen",
+            stage.console,
+            "-b",
+            broker or stage.broker.address,
+            "--profile",
+            "",
+        ]
         (token := stage.directory / "token").write_text(TOKEN)
         options = ["--schema-registry", stage.registry_url, "--token-file", str(token)]
         stage.console_process.launch([*command, *options], "")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import closing
 
+import console_pages
 from dataset import SMALL, WIDE, scram_request
 from launcher import Broker
 from messages import Connection, Rejected
@@ -45,6 +46,11 @@ def migrate(stage: Stage, target: Broker) -> None:
     stage.command("command mirror create", f"mirror create copy --from BROKER {topics} --yes -b {target.address}")
     with closing(connection.socket), stage.measure(COPY):
         wait_until(lambda: end_offsets(connection, frame) == total, "all records at the target", pause_s=0.25)
+    try:
+        console_pages.start(stage, target.address)
+        console_pages.get(stage, "/mirrors/detail", query="?name=copy")
+    finally:
+        console_pages.stop(stage)
     for verb, arguments in LINES.items():
         stage.command(f"command mirror {verb}", f"mirror {verb} {arguments} -b {target.address}")
     for row in (COPY, *(f"command mirror {verb}" for verb in ("create", "verify", "check", "promote"))):
@@ -60,4 +66,10 @@ def run(stage: Stage) -> None:
         stage.other_brokers.pop().stop()
 
 
-STEPS = [Step([*(f"command mirror {verb}" for verb in ("create", *LINES)), COPY], run, repeatable=False)]
+STEPS = [
+    Step(
+        [*(f"command mirror {verb}" for verb in ("create", *LINES)), COPY, "console GET /mirrors/detail"],
+        run,
+        repeatable=False,
+    )
+]
