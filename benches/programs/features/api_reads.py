@@ -7,7 +7,7 @@ from typing import Any
 
 from dataset import GROUP, LONG, SMALL, SMALL_GROUP, TIMEOUT_MS, TOPIC, WIDE, Dataset
 from messages import Fields
-from stage import Stage, Step, expect
+from stage import Stage, Step, expect, wait_until
 
 ANY, MATCH, BROKER, GROUP_CONFIG, ELECTION_NOT_NEEDED = 1, 2, 4, 32, 84
 ONE = {SMALL: 1}
@@ -34,8 +34,17 @@ def fetch(data: Dataset, topics: dict[str, int], offset: int = 0, max_bytes: int
     return {"max_bytes": 50 << 20, "topics": [{**it, "topic_id": data.ids[it["topic"]]} for it in wanted]}
 
 
-def has_records(response: Any, _: Dataset) -> bool:
+def has_records(response: Any) -> bool:
     return all(partition.records for topic in response.responses for partition in topic.partitions)
+
+
+def fetch_step(name: str, fields: Callable[[Dataset], Fields]) -> Step:
+    def run(stage: Stage) -> None:
+        # The first response after a startup may omit the records of some partitions.
+        wait_until(lambda: has_records(stage.connection.call("Fetch", fields(stage.data))), "records")
+        expect(has_records(stage.request(f"api {name}", fields(stage.data))), "records of every partition")
+
+    return Step([f"api {name}"], run, on_kafka=True)
 
 
 def configs(kind: int, names: list[str]) -> Fields:
@@ -61,8 +70,8 @@ STEPS = [
     read("Metadata: all topics, with permissions", lambda _: metadata(None, include_topic_authorized_operations=True)),
     read("Metadata: all topics by name", lambda d: metadata([{"name": name} for name in d.topics])),
     read("Metadata: one topic", lambda _: metadata([{"name": SMALL}])),
-    read("Fetch: all partitions", lambda d: fetch(d, d.topics), has_records),
-    read("Fetch: one of many segments", lambda d: fetch(d, {LONG: 1}, 5 * d.sizes.segments, 1), has_records),
+    fetch_step("Fetch: all partitions", lambda d: fetch(d, d.topics)),
+    fetch_step("Fetch: one of many segments", lambda d: fetch(d, {LONG: 1}, 5 * d.sizes.segments, 1)),
     read("ListOffsets: all ends", lambda d: d.offsets_request(d.topics, -1)),
     read("ListOffsets: all partitions by time", lambda d: d.offsets_request(d.topics, d.first_timestamp_ms)),
     read("ListOffsets: many segments by time", lambda d: d.offsets_request({LONG: 1}, d.middle_timestamp_ms)),
