@@ -1,5 +1,5 @@
 # `docker build -t jackdaw .` compiles Jackdaw for the engine's architecture. `--build-arg JACKDAW_COMMIT=...` records the commit.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 ARG JACKDAW_COMMIT
 ARG JACKDAW_BUILD_PROFILE
 ARG JACKDAW_PROFILE

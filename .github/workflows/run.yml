@@ -25,7 +25,7 @@ jobs:
   run:
     runs-on: ${{ inputs.runner }}
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests create namespaces, loop devices, and overlay mounts in /tmp.
       options: --privileged --init
       volumes: ["/dev:/dev", "/tmp"]
@@ -41,10 +41,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-python@v6
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -1,7 +1,5 @@
 """A three-node cluster on loopback, Jackdaw or Apache Kafka, and the admin requests that the benchmarks send to it."""
 
-from __future__ import annotations
-
 import http.client
 import shutil
 import signal
@@ -13,7 +11,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
-from typing import TypeVar
 
 from launcher import METRICS_OFFSET, RUNNING, Nodes, cpu_seconds, memory
 from runner import ROOT
@@ -26,7 +23,6 @@ METADATA, LIST_OFFSETS, CREATE_TOPICS, DELETE_TOPICS, DESCRIBE_CONFIGS = 3, 2, 1
 ELECT_LEADERS, ALTER_CONFIGS, DESCRIBE_QUORUM = 43, 44, 55
 TOPIC_RESOURCE = 2
 IDS = (1, 2, 3)
-T = TypeVar("T")
 # Index, error, leader, ISR and leader epoch.
 PartitionState = tuple[int, int, int, tuple[int, ...], int]
 # Every wait ends after so long.
@@ -182,7 +178,7 @@ class Cluster:
         """Bytes of all nodes together; anonymous memory by default."""
         return sum(memory(process.pid, field) for process in self.processes.values())
 
-    def wait(self, what: str, look: Callable[[], T], pause: float = 0.02, patience: float | None = None) -> T:
+    def wait[T](self, what: str, look: Callable[[], T], pause: float = 0.02, patience: float | None = None) -> T:
         until = time.monotonic() + (patience or self.patience)
         while time.monotonic() < until:
             try:

@@ -1,7 +1,5 @@
 """The CPU time of brokers, their JIT compilers and their clients."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Counts the system calls, context switches and page faults of running processes with perf. Needs root."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

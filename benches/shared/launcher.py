@@ -3,8 +3,6 @@
 All servers listen on free ports of 127.0.0.1, so several benchmarks can run on one machine.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import re

@@ -3,8 +3,6 @@
 A client library batches by the clock, so its requests differ between runs. These have the same shape on every machine.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import time

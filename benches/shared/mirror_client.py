@@ -1,7 +1,5 @@
 """The client of `benches/mirror`. It keeps its connections, so that polling costs the brokers little CPU time."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The disks of a cluster's nodes, and their counters. benches/README.md describes the kinds."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The generated parts of the benchmark pages: their tables, and the chart docs/benchmarks.svg."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from html import escape
@@ -274,8 +272,10 @@ def chart(results: Results) -> str:
     title = "Jackdaw's CPU time for the same work (Kafka 4.3.1 = 100 %, lower is better)"
     height = top + step * len(shares)
     lines = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="700" height="{height}" viewBox="0 0 700 {height}" role="img"'
-        ' font-family="sans-serif" font-size="13" fill="#737d87">',
+        (
+            f'<svg xmlns="http://www.w3.org/2000/svg" width="700" height="{height}" viewBox="0 0 700 {height}" role="img"'
+            ' font-family="sans-serif" font-size="13" fill="#737d87">'
+        ),
         f"<title>{title}</title>",
         f'<text x="350" y="20" text-anchor="middle" font-weight="bold">{title}</text>',
     ]

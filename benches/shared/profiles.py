@@ -1,7 +1,5 @@
 """Records and prints profiles of running brokers with perf."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

@@ -3,8 +3,6 @@
 A row is left out unless both of its sides have a result. Kafka has a column only for one broker, because three JVMs starve on two cores.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from statistics import median
@@ -60,7 +58,9 @@ def highest_rate(results: Results) -> list[str]:
 
 
 def many_partitions(published: str) -> list[str]:
-    found = {title: re.search(rf"^\| {re.escape(row)} \| ([\d.]+)", published, re.M) for title, row in KEYED.items()}
+    found = {
+        title: re.search(rf"^\| {re.escape(row)} \| ([\d.]+)", published, re.MULTILINE) for title, row in KEYED.items()
+    }
     return [f"| {title} | {match[1]} |" for title, match in found.items() if match]
 
 

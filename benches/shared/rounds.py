@@ -1,15 +1,11 @@
 """Repeats a measurement, and formats the values of its rounds."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterable, Mapping, Sequence
 from statistics import median
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from runner import amount, number
-
-K = TypeVar("K")
 
 
 class Row(NamedTuple):
@@ -36,7 +32,7 @@ def add_rounds_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--rounds", type=count, default=default, help="rounds, each with new brokers (default: 3)")
 
 
-def by_row(rounds: Iterable[Mapping[K, float]]) -> dict[K, list[float]]:
+def by_row[K](rounds: Iterable[Mapping[K, float]]) -> dict[K, list[float]]:
     samples: dict[K, list[float]] = {}
     for results in rounds:
         for row, value in results.items():
@@ -44,7 +40,7 @@ def by_row(rounds: Iterable[Mapping[K, float]]) -> dict[K, list[float]]:
     return samples
 
 
-def medians(samples: Mapping[K, Sequence[float]]) -> dict[K, float]:
+def medians[K](samples: Mapping[K, Sequence[float]]) -> dict[K, float]:
     return {row: median(values) for row, values in samples.items()}
 
 

@@ -1,7 +1,5 @@
 """Shared by all benchmarks: options, the binary, the machine's description, progress messages and number formatting."""
 
-from __future__ import annotations
-
 import argparse
 import datetime
 import os
@@ -11,15 +9,14 @@ import subprocess
 import sys
 import time
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / "benches" / "programs"
 PEER = str(ROOT / "benches" / "peers" / "kafka")
 CLIENTS = Path(os.environ.get("CLIENTS_HOME", Path.home() / ".cache" / "clients"))
-CONFLUENT = "confluent-kafka==2.16.1"
+CONFLUENT = "confluent-kafka==2.16.2"
 
-T = TypeVar("T")
 
 # The files of a topic that was deleted are gone by then.
 DELETED_WITHIN_S = 0.3
@@ -50,7 +47,7 @@ def add_memory_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--no-touch", dest="touch", action="store_false", help="do not pre-fault free memory before the run")
 
 
-def amount(full: T, quick: T) -> T:
+def amount[T](full: T, quick: T) -> T:
     """How much there is of something that costs time."""
     return quick if QUICK else full
 

@@ -1,7 +1,5 @@
 """The time for which a virtual machine's host ran something else on its cores. A measurement with much of it is repeated."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator

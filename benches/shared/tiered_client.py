@@ -1,7 +1,5 @@
 """The client of `benches/tiered`: raw requests to brokers on 127.0.0.1."""
 
-from __future__ import annotations
-
 import struct
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -4,7 +4,7 @@ import json
 import sys
 from collections import Counter
 
-from kafka import KafkaConsumer, KafkaProducer  # type: ignore[import-not-found]
+from kafka import KafkaConsumer, KafkaProducer  # type: ignore[import-untyped]
 
 VIEWS = 10_000
 COMMIT_EVERY = 1_000

@@ -31,7 +31,6 @@ use crate::guard::{self, shape};
 mod acls;
 mod cluster;
 mod deleted_topics;
-pub mod error_codes;
 mod groups;
 mod handover;
 mod log_dirs;

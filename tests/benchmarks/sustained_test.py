@@ -7,11 +7,11 @@ from pathlib import Path
 BENCHES = Path(__file__).resolve().parents[2] / "benches"
 sys.path[:0] = [str(BENCHES / "shared"), str(BENCHES / "programs/sustained")]
 
-import readme_table  # noqa: E402
-import sustained_report as report  # noqa: E402
-from keyed_targets import TARGETS, verdict  # noqa: E402
-from stolen_time import undisturbed  # noqa: E402
-from sustained_rates import highest_rate, most_late, search  # noqa: E402
+import readme_table
+import sustained_report as report
+from keyed_targets import TARGETS, verdict
+from stolen_time import undisturbed
+from sustained_rates import highest_rate, most_late, search
 
 RATES = list(range(1000, 9000, 1000))
 

@@ -16,7 +16,7 @@ class Client:
         self.command = [os.environ["JACKDAW_BIN"], *map(str, options)]
 
     def attempt(self, *arguments, stdin=""):
-        return subprocess.run([*self.command, *arguments], input=stdin, capture_output=True, text=True, timeout=900)
+        return subprocess.run([*self.command, *arguments], input=stdin, capture_output=True, text=True, timeout=900)  # noqa: PLW1510
 
     def run(self, *arguments, stdin=""):
         result = self.attempt(*arguments, stdin=stdin)

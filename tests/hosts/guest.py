@@ -65,7 +65,7 @@ class Guest:
         master = self.ssh("-o", "ControlMaster=yes", "-o", "ConnectTimeout=10", "-fN")
         quiet = dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.DEVNULL)
         (self.directory / "ssh").unlink(missing_ok=True)
-        wait_for("the guest to boot", lambda: subprocess.run(master, **quiet).returncode == 0)
+        wait_for("the guest to boot", lambda: subprocess.run(master, **quiet).returncode == 0)  # noqa: PLW1510
 
     def cut_power(self):
         """The guest's page cache is lost, and its disks keep what it has written to them."""
@@ -88,7 +88,7 @@ class Guest:
 
     def attempt(self, script, stdin=""):
         command = [*self.ssh(), f"set -eo pipefail\n{script}"]
-        return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=1200)
+        return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=1200)  # noqa: PLW1510
 
     def run(self, script, stdin=""):
         """The standard output of a script that must succeed."""

@@ -15,7 +15,7 @@ local = Client("-b", "localhost:9092")
 
 
 def compose(file, *arguments):
-    result = subprocess.run(["docker-compose", "--file", file, *arguments], capture_output=True, text=True)
+    result = subprocess.run(["docker-compose", "--file", file, *arguments], capture_output=True, text=True)  # noqa: PLW1510
     if result.returncode != 0:
         raise RuntimeError(f"compose {arguments} of {file.name} exited with {result.returncode}:\n{result.stderr}")
 

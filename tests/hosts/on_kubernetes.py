@@ -16,7 +16,7 @@ TOPIC = "{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: or
 
 
 def run(*command, stdin=""):
-    result = subprocess.run(list(map(str, command)), input=stdin, capture_output=True, text=True)
+    result = subprocess.run(list(map(str, command)), input=stdin, capture_output=True, text=True)  # noqa: PLW1510
     if result.returncode != 0:
         raise RuntimeError(f"{command[:3]} exited with {result.returncode}:\n{result.stdout}{result.stderr}")
     return result.stdout
@@ -138,12 +138,12 @@ def swapped_addresses(guest):
     release.kubectl("delete", "pod", "jackdaw-1", "jackdaw-2")
     for number, address in addresses.items():
         previous = f"{SUBNET}.{int(address.split('.')[-1]) - 1}"
-        wait_for("the free address", lambda: not guest.succeeds(f"test -e /var/lib/cni/networks/pods/{address}"))
+        wait_for("the free address", lambda: not guest.succeeds(f"test -e /var/lib/cni/networks/pods/{address}"))  # noqa: B023
         guest.run(f"printf {previous} >/var/lib/cni/networks/pods/last_reserved_ip.0")
-        name = wait_for("the pending pod", lambda: release.pod(number))["metadata"]["name"]
+        name = wait_for("the pending pod", lambda: release.pod(number))["metadata"]["name"]  # noqa: B023
         binding = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": name}, "target": {"name": NODE}}
         api.request("POST", f"{collection('v1', 'Pod', release.namespace)}/{name}/binding", binding)
-        wait_for("its address", lambda: guest.succeeds(f"test -e /var/lib/cni/networks/pods/{address}"))
+        wait_for("its address", lambda: guest.succeeds(f"test -e /var/lib/cni/networks/pods/{address}"))  # noqa: B023
     release.kubectl("uncordon", NODE)
     release.wait_for_pods()
     found = {number: release.pod(number)["status"]["podIP"] for number in [1, 2]}

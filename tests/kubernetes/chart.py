@@ -81,7 +81,7 @@ def helm(*arguments, values=None):
     if values is not None:
         command += ["--values", "-"]
     stdin = json.dumps({**IMAGE, **(values or {})})
-    return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=600)
+    return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=600)  # noqa: PLW1510
 
 
 def succeeded(result):

@@ -76,7 +76,7 @@ class Image:
         programs = {name: shutil.which(name) for name in ["bash", "busybox"]}
         for name, source in {**programs, "jackdaw": os.environ["JACKDAW_BIN"]}.items():
             shutil.copy(source, root / "usr/bin" / name)
-            libraries = subprocess.run(["ldd", source], capture_output=True, text=True).stdout
+            libraries = subprocess.run(["ldd", source], capture_output=True, text=True).stdout  # noqa: PLW1510
             for library in re.findall(r"/\S+", libraries):
                 copy = root / library.lstrip("/")
                 copy.parent.mkdir(parents=True, exist_ok=True)
@@ -199,7 +199,7 @@ class Pod:
         return {"args": [*enter, *command], "env": {**self.nodes.image.variables, **self.variables}, "text": True}
 
     def exec(self, *command, stdin=""):
-        return subprocess.run(**self.inside(command), input=stdin, capture_output=True, timeout=300)
+        return subprocess.run(**self.inside(command), input=stdin, capture_output=True, timeout=300)  # noqa: PLW1510
 
     def spawn(self, container):
         words = container["command"] + container.get("args", [])
@@ -353,7 +353,7 @@ class Nodes:
             targets = [(it[2]["addresses"][0], it[3][0]["port"]) for it in self.endpoints() if it[:2] == service]
             try:
                 server = socket.create_connection(targets[0])
-            except (IndexError, OSError):
+            except IndexError, OSError:
                 client.close()
                 continue
             background(copy, client, server)

@@ -482,7 +482,7 @@ def external_client(user, password, *arguments, mechanism="PLAIN", port=30092):
     path = api.directory / "client.properties"
     path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
     command = [nodes.image.root / "usr/bin/jackdaw", *arguments, "-b", f"192.0.2.1:{port}", "--command-config", path]
-    return subprocess.run(command, capture_output=True, text=True, timeout=120)
+    return subprocess.run(command, capture_output=True, text=True, timeout=120)  # noqa: PLW1510
 
 
 def check_external_clients(release, password, count):
@@ -703,7 +703,7 @@ def define_prometheus_kinds():
         }
         name = f"{plural}.monitoring.coreos.com"
         api.create("CustomResourceDefinition", {"name": name}, "apiextensions.k8s.io/v1", spec=spec)
-        wait_for(name, lambda: api.get(collection("monitoring.coreos.com/v1", kind)))
+        wait_for(name, lambda: api.get(collection("monitoring.coreos.com/v1", kind)))  # noqa: B023
 
 
 def abort(error):

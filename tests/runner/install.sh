@@ -8,7 +8,7 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   local -A package=([node]=nodejs [go]=golang [javac]=default-jdk-headless [mvn]=maven [cc]=build-essential [make]=build-essential
     [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [setsid]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2
     [nc.openbsd]=netcat-openbsd [perf]=linux-perf)
-  command -v cargo >/dev/null || cannot "Rust 1.95 or later is missing. Install it with rustup."
+  command -v cargo >/dev/null || cannot "Rust 1.100 or later is missing. Install it with rustup."
   case $1 in
     runner | format | tiers | lint | dependencies) wanted+=(python3) ;;
     gate) wanted+=(python3 node npm javac mvn) ;;
@@ -129,7 +129,7 @@ scenario_installers() { # NAME
     client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
     gray-failures*) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka kafkajs ;;
     production-day*) installers clients confluent-kafka ;;
-    handover) printf 'tests/clients/%s/defaults install\n' sarama-1.61.1 kafka-python-{1.4.7,3.0.12} ;;
+    handover) printf 'tests/clients/%s/defaults install\n' sarama-1.63.0 kafka-python-{1.4.7,3.0.13} ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
     emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool 4.3.1 install' ;;
     streams-restore*) printf 'tests/clients/%s install\n' streams-and-connect-4.3.1/workload 'java/tool 4.3.1' ;;

@@ -20,7 +20,7 @@ from node_faults import Failure, compile_shim, create_network, wait_until
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "benches/shared"))
 
-import node_disks  # noqa: E402
+import node_disks
 
 KAFKA = ROOT / "benches/peers/kafka"
 CLUSTER_ID = "productionDayCluster0A"
@@ -138,7 +138,7 @@ class Cluster(ExitStack):
 
     def try_jackdaw(self, arguments: str) -> subprocess.CompletedProcess[str]:
         command = [os.environ["JACKDAW_BIN"], *arguments.split(), "--bootstrap-server", self.bootstrap]
-        return subprocess.run(command, capture_output=True, text=True, timeout=600)
+        return subprocess.run(command, capture_output=True, text=True, timeout=600)  # noqa: PLW1510
 
     def jackdaw(self, arguments):
         result = self.try_jackdaw(arguments)

@@ -1,7 +1,5 @@
 """Runs `jackdaw doctor` throughout `production-day`."""
 
-from __future__ import annotations
-
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor

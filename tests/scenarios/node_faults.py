@@ -1,7 +1,5 @@
 """For scenarios that slow single nodes: a network namespace for each, and a library that delays its syncs."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from collections.abc import Callable, Iterator

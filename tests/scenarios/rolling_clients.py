@@ -15,8 +15,6 @@ One process for each client library runs all its instances. It reads commands an
     stopped ID
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time
@@ -112,7 +110,7 @@ def start_libraries(processes: Processes, scratch: Path) -> list[Library]:
     jars = Path(os.environ.get("CLIENTS_HOME") or Path.home() / ".cache/clients") / "streams-and-connect-4.3.1/jars/*"
     java = ["java", "-Xmx384M", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", jars]
     java += ["-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS"]
-    others = {"librdkafka": "confluent-kafka", "franz-go": "franz-go", "sarama": "sarama-1.61.1"}
+    others = {"librdkafka": "confluent-kafka", "franz-go": "franz-go", "sarama": "sarama-1.63.0"}
     return [
         Library(processes, "java", *java, ROOT / "tests/scenarios/RollingClients.java", scratch / "streams"),
         *(Library(processes, name, ROOT / "tests/clients" / it / "rolling", "serve") for name, it in others.items()),

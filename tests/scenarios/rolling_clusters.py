@@ -1,7 +1,5 @@
 """The two clusters of `rolling-migration`, and the proxy between them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import multiprocessing
@@ -78,7 +76,7 @@ class Cluster:
 
     def attempt(self, arguments: str) -> subprocess.CompletedProcess[str]:
         command = [os.environ["JACKDAW_BIN"], *shlex.split(arguments), *self.admin_options]
-        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * TIMEOUT)
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * TIMEOUT)  # noqa: PLW1510
         shown = "" if "--json" in arguments or "--format" in arguments else result.stdout
         self.processes.log(
             f"{self.name}: `{arguments}` exited with {result.returncode}\n{shown}{result.stderr}".strip()

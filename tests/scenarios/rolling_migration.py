@@ -3,8 +3,6 @@
 rolling_migration.py SCRATCH KAFKA_VERSION KAFKA_PORT JACKDAW_BOOTSTRAP
 """
 
-from __future__ import annotations
-
 import os
 import random
 import re

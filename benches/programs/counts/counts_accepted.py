@@ -1,7 +1,5 @@
 """The accepted results of `benches/counts`."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 

@@ -1,7 +1,5 @@
 """The store, the paced load and the meters of `benches/diskless`."""
 
-from __future__ import annotations
-
 import json
 import re
 import struct

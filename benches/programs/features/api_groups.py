@@ -1,7 +1,5 @@
 """The Kafka APIs of the coordinators: each kind of group, and transactions. Members read the wide topic."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from api_reads import entries, indexes

@@ -1,7 +1,5 @@
 """The Kafka APIs that change nothing, each with the largest request that a client or a monitoring tool sends."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The Kafka APIs that change topics, settings and permissions. Each step removes most of what it has created."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Background tasks. A row has the costs of the whole broker while that task has work, so it includes an idle broker's."""
 
-from __future__ import annotations
-
 import time
 
 from dataset import SEGMENT_MS, TOPIC

@@ -1,7 +1,5 @@
 """The small producer whose longest wait each row reports. It has its own process, so the benchmark cannot delay it."""
 
-from __future__ import annotations
-
 import multiprocessing
 import time
 from multiprocessing.connection import Connection as Pipe

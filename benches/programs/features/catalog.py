@@ -1,7 +1,5 @@
 """Everything that needs a row, from the product's own tables, and the reasons why some entries have none."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator
@@ -71,7 +69,9 @@ def console_routes() -> Iterator[str]:
 
 
 def registry_routes() -> Iterator[str]:
-    arms = re.findall(r'^ +\(("[A-Z]+"(?: \| "[A-Z]+")*), \[(.*?)\]\)', source("schemas/src/api/request.rs"), re.M)
+    arms = re.findall(
+        r'^ +\(("[A-Z]+"(?: \| "[A-Z]+")*), \[(.*?)\]\)', source("schemas/src/api/request.rs"), re.MULTILINE
+    )
     for methods, pattern in arms:
         paths = [""]
         for segment in filter(None, pattern.split(", ")):

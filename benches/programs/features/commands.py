@@ -1,7 +1,5 @@
 """The commands, each with the line that does the same with Kafka's tools or kcat."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The console, as a separate process. A change is previewed and then confirmed, as in a browser."""
 
-from __future__ import annotations
-
 import html
 import re
 import signal

@@ -1,18 +1,15 @@
 """The generated contents of a broker. The same seed and sizes give both systems the same names and records."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import random
 import time
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import bystander
 from messages import TIMEOUT_S, Connection, Fields, batch, produce_request
 
-T = TypeVar("T")
 TIMEOUT_MS = TIMEOUT_S * 1000
 # `wide` has a twentieth of the partitions, `long` has the segments, and `small` is the same at every size.
 WIDE, LONG, SMALL = "wide", "long", "small"
@@ -34,7 +31,7 @@ class Sizes(NamedTuple):
         return Sizes(*(max(2, round(count * factor)) for count in self))
 
 
-def chunks(items: Sequence[T], size: int) -> Iterator[list[T]]:
+def chunks[T](items: Sequence[T], size: int) -> Iterator[list[T]]:
     return (list(items[start : start + size]) for start in range(0, len(items), size))
 
 

@@ -1,7 +1,5 @@
 """Compares each row with its targets, and prints the rows with the worst gap first."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields

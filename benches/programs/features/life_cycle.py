@@ -1,7 +1,5 @@
 """Startup and shutdown, and the commands that need a stopped broker or start a server."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import time
@@ -31,7 +29,7 @@ def record_since_startup(stage: Stage, row: str) -> None:
 def has_schemas(stage: Stage) -> bool:
     try:
         return bool(fetch(stage.registry, "GET", f"/schemas/ids/{stage.data.sizes.schemas}", **HEADERS))
-    except (Failure, ConnectionError):
+    except Failure, ConnectionError:
         return False
 
 

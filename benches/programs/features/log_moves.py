@@ -1,7 +1,5 @@
 """Moves of the wide topic to a second log directory and back. The broker keeps that directory, so this runs last."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from api_reads import indexes

@@ -1,7 +1,5 @@
 """Kafka requests as dictionaries: kafka-python's codec, with the message definitions in Kafka's client jar."""
 
-from __future__ import annotations
-
 import importlib
 import socket
 import struct
@@ -17,8 +15,8 @@ from typing import Any
 
 from runner import CLIENTS, kafka_client, say
 
-LIBRARY = "kafka-python==3.0.12"
-HOME = CLIENTS / "features-kafka-python-3.0.12"
+LIBRARY = "kafka-python==3.0.13"
+HOME = CLIENTS / "features-kafka-python-3.0.13"
 DEFINITIONS = "kafka_definitions"
 TIMEOUT_S = 120
 # A coordinator is loading, a new partition has no leader yet, or the previous transaction is being completed.

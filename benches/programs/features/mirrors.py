@@ -1,7 +1,5 @@
 """A mirror of all generated topics and groups, into a second broker. The costs of both brokers count."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import console_pages

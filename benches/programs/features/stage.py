@@ -1,7 +1,5 @@
 """One broker with its data, and the timed operations on it. A `Step` uses them to measure its rows."""
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -1,7 +1,5 @@
 """What an operation costs: the counters of running servers, and of a command that runs to its end."""
 
-from __future__ import annotations
-
 import os
 import select
 import subprocess

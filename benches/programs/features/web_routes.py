@@ -1,7 +1,5 @@
 """The metrics listener and the Schema Registry."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Members of KIP-848 consumer groups that only send heartbeats, each on its own connection."""
 
-from __future__ import annotations
-
 import heapq
 import selectors
 import socket

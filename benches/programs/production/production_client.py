@@ -7,8 +7,6 @@ Each input line is a JSON array of a method's name and its arguments; each outpu
 Times are those of the monotonic clock, which all processes share. A record starts with the time at which it was due.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import struct

@@ -1,14 +1,12 @@
 """The load of `benches/production`: its topics, its client processes, and one measurement at a fixed rate."""
 
-from __future__ import annotations
-
 import json
 import select
 import subprocess
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
-from typing import Any
+from typing import Any, Self
 
 from cluster_nodes import Cluster
 from cpu_usage import Sample, Usage
@@ -79,7 +77,7 @@ class Load:
         self.producers: list[Client] = []
         self.consumers: list[Client] = []
 
-    def __enter__(self) -> Load:
+    def __enter__(self) -> Self:
         bootstrap = self.cluster.bootstrap()
         for group in range(GROUPS):
             topics = [topic for step in range(self.fan_out) for topic in TOPICS[(group + step) % GROUPS]]

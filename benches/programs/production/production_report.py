@@ -1,7 +1,5 @@
 """The full report that `benches/production` prints: all metrics, and the status of each target."""
 
-from __future__ import annotations
-
 from statistics import median
 
 from page import PRODUCTION_METRICS, production_parts

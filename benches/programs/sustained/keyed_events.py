@@ -1,7 +1,5 @@
 """The step of `benches/keyed` in which ordinary events happen while a producer writes to many partitions."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -1,10 +1,9 @@
 """The steps of `benches/keyed` that time the first write to new partitions, and the first in a new leader epoch."""
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Sequence
+from functools import partial
 from statistics import median
 
 from cluster_nodes import IDS, Cluster
@@ -59,7 +58,7 @@ def write_all(cluster: Cluster, producer: Producer, topics: Sequence[str], pause
     """The milliseconds of one write to all partitions of each topic."""
     times = []
     for topic in topics:
-        led = cluster.wait(f"the leaders of {topic}", lambda: partitions_by_leader(cluster, topic))
+        led = cluster.wait(f"the leaders of {topic}", partial(partitions_by_leader, cluster, topic))
         time.sleep(pause_s)
         times.append(1000 * producer.write(topic, led))
     return times

@@ -1,10 +1,8 @@
 """The targets of `benches/keyed`, the steps that they compare, and its tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from statistics import median
-from typing import NamedTuple, Union
+from typing import NamedTuple
 
 from cpu_usage import Sample
 from rounds import Row, with_range
@@ -51,9 +49,9 @@ class FirstWrites(NamedTuple):
         )
 
 
-Step = Union[Traffic, Events, FirstWrites]
+Step = Traffic | Events | FirstWrites
 # For each binary, the sample of each round of each step. A step that failed has None.
-Samples = list[dict[Step, list[Union[Sample, None]]]]
+Samples = list[dict[Step, list[Sample | None]]]
 
 
 class Target(NamedTuple):

@@ -1,7 +1,5 @@
 """The heavy clients of `benches/neighbours`. They run kcat, as fast as it can."""
 
-from __future__ import annotations
-
 import base64
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The events of `benches/neighbours`. Each one fails unless its work took place while the quiet producer was measured."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress

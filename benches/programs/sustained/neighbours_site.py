@@ -1,7 +1,5 @@
 """A cluster of `benches/neighbours`: its quiet producer, its other topics, and their files."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The control loop of `benches/sustained`: plain syncs, which show the stalls that every program on the host had."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

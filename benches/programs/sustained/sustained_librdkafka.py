@@ -4,8 +4,6 @@ One thread drives the producer and the consumer, because two would wait for Pyth
 The producer is idempotent, unless the program gets `--no-idempotence`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import struct

@@ -1,7 +1,5 @@
 """The clients of `benches/sustained`, and one measurement at one rate."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """Decides which rates `benches/sustained` measures, and which of them is the result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import takewhile
 from statistics import median

@@ -4,8 +4,6 @@
 `--peak`, and `warm_up` the end of each warm-up.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from math import log10
@@ -296,8 +294,10 @@ def chart(results: Results) -> str:
         return top + height * (1 - min(max(log10(ms), 0), 3) / 3)
 
     lines = [
-        '<svg xmlns="http://www.w3.org/2000/svg" width="780" height="285" viewBox="0 0 780 285" role="img"'
-        ' font-family="sans-serif" font-size="12" fill="#737d87" text-anchor="middle">',
+        (
+            '<svg xmlns="http://www.w3.org/2000/svg" width="780" height="285" viewBox="0 0 780 285" role="img"'
+            ' font-family="sans-serif" font-size="12" fill="#737d87" text-anchor="middle">'
+        ),
         f'<title>{title}</title><text x="390" y="16" font-weight="bold" font-size="13">{title}</text>',
     ]
     for panel, (key, name) in enumerate(PERCENTILES.items()):

@@ -398,7 +398,7 @@ impl LogThrottle {
 
     /// Whether to log the line now. `now_ms` comes from a monotonic clock.
     pub fn is_due(&self, now_ms: u64) -> bool {
-        self.next_ms.fetch_update(Relaxed, Relaxed, |next_ms| (now_ms >= next_ms).then_some(now_ms + 60_000)).is_ok()
+        self.next_ms.try_update(Relaxed, Relaxed, |next_ms| (now_ms >= next_ms).then_some(now_ms + 60_000)).is_ok()
     }
 }
 

@@ -35,6 +35,8 @@
 //! - Time is monotonic: no decision depends on the wall clock.
 //! - Received bytes are validated before openraft sees them, and use at most a small multiple of their length in memory.
 
+#![expect(clippy::result_large_err, reason = "openraft defines the errors")]
+
 mod clock;
 mod compact;
 mod directory;

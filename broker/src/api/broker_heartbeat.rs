@@ -13,6 +13,9 @@ use crate::control_plane::members::{self, LocalController};
 use crate::control_plane::{health, write_times};
 
 impl Handler for BrokerHeartbeatRequest {
+    // Version 2 reports cordoned log directories, which each broker applies itself.
+    const MAX: i16 = 1;
+
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerHeartbeatResponse> {
         if let Err(denied) = ctx.check_cluster(Operation::ClusterAction) {
             return Reply::Now(BrokerHeartbeatResponse::default().with_error_code(denied.error.code()));

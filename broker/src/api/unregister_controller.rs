@@ -4,7 +4,6 @@
 //! removes a learner, such as a node that AddRaftVoter failed to promote. It also succeeds once for a voter that this controller
 //! has removed, because Kafka's tools send it after RemoveRaftVoter.
 
-use jackdaw_protocol::messages::error_codes::CONTROLLER_ID_NOT_REGISTERED;
 use jackdaw_protocol::messages::{ResponseError, StrBytes, UnregisterControllerRequest, UnregisterControllerResponse};
 use jackdaw_quorum::MembershipError;
 use jackdaw_security::acl::Operation;
@@ -33,7 +32,8 @@ impl Forwarded for UnregisterControllerRequest {
 
 async fn unregister(broker: &Broker, id: i32) -> Result<(), Failure> {
     let not_controller = || Failure::from(ResponseError::NotController);
-    let not_registered = || Failure::with(CONTROLLER_ID_NOT_REGISTERED, format!("Controller {id} is not registered"));
+    let not_registered =
+        || Failure::with(ResponseError::ControllerIdNotRegistered, format!("Controller {id} is not registered"));
     let quorum = broker.topics.quorum().as_voter().ok_or_else(not_controller)?;
     let node = u64::try_from(id).map_err(|_| not_registered())?;
     let member = quorum.members().remove(&node);

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use jackdaw_broker_core::clock::Stopwatch;
 use jackdaw_broker_core::latency::{Histogram, Latencies};
-use jackdaw_protocol::messages::{ResponseError, error_codes};
+use jackdaw_protocol::messages::ResponseError;
 use parking_lot::Mutex;
 
 use super::scrape::{Labels, Scrape};
@@ -194,7 +194,7 @@ fn thread_number() -> usize {
 /// Kafka's name of an error code: `NOT_LEADER_OR_FOLLOWER`.
 fn error_name(code: i16) -> String {
     let words = match ResponseError::try_from_code(code) {
-        Some(error @ ResponseError::Unknown(_)) => error_codes::name(error).unwrap_or("Unknown").to_owned(),
+        Some(ResponseError::Unknown(_)) => "Unknown".to_owned(),
         Some(error) => format!("{error:?}"),
         None => "None".to_owned(),
     };

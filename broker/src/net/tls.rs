@@ -266,13 +266,13 @@ impl Tls {
         }
         let applied = tokio::sync::Mutex::new(config.load_full());
         self.watched.get_or_init(|| Watched { config: config.clone(), clock: clock.clone(), applied });
-        for round in 0u32.. {
+        for round in (0..ROUNDS_AN_HOUR).cycle() {
             self.apply_dynamic().await;
             let (tls, config, clock) = (self.clone(), config.clone(), clock.clone());
             let look = move || {
                 let now_s = u64::try_from(clock.now_ms()).unwrap_or(0) / 1000;
                 tls.renew(&config.load(), now_s);
-                if round % ROUNDS_AN_HOUR == 0 {
+                if round == 0 {
                     tls.remind(now_s);
                 }
             };

@@ -177,7 +177,7 @@ impl Drop for Appending<'_> {
         if now_ns.saturating_sub(self.began_ns) > SLOW_APPEND_NS {
             queue.mark_slow();
         } else if self.inline.is_none() {
-            let _ = queue.slow_appends.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+            let _ = queue.slow_appends.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
         }
         if let Some(stripe) = self.inline {
             queue.inline.fetch_sub(1, Ordering::Relaxed);

@@ -74,7 +74,7 @@ async fn expire_loss_report(broker: &Arc<Broker>) {
 async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
     let (mut known_topics, mut has_warned, began) = (HashSet::new(), false, broker.clock.monotonic());
     let mut image = Arc::<Image>::default();
-    for round in 0_u64.. {
+    for round in (0..REMOTE_ROUNDS).cycle() {
         let limits = broker.config().discard_limits;
         dir.set_discard_limits(limits);
         let before = std::mem::replace(&mut image, broker.topics.image());
@@ -87,8 +87,7 @@ async fn tend(broker: &Broker, dir: &Arc<LogDir>) {
         known_topics.extend(ids.filter(|id| deleted_topics::get(&before, *id).is_some()));
         drop(before);
         if (!entries.is_empty() || dir.deleted_topic_bytes() > 0) && dir.is_online() {
-            let mut deletions =
-                deletions(broker, &entries, &mut known_topics, round.is_multiple_of(REMOTE_ROUNDS)).await;
+            let mut deletions = deletions(broker, &entries, &mut known_topics, round == 0).await;
             let uptime = broker.clock.monotonic().saturating_sub(began);
             if uptime >= Duration::from_millis(limits.retention_ms.unsigned_abs()) {
                 deletions.extend(replaced_strays(broker, &entries));

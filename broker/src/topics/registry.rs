@@ -99,8 +99,8 @@ struct IdHasher(u64);
 
 impl Hasher for IdHasher {
     fn write(&mut self, bytes: &[u8]) {
-        for chunk in bytes.chunks_exact(size_of::<u64>()) {
-            self.0 ^= chunk.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
+        for chunk in bytes.as_chunks().0 {
+            self.0 ^= u64::from_le_bytes(*chunk);
         }
     }
 

@@ -76,16 +76,16 @@ impl Keys {
         validation.required_spec_claims = HashSet::new();
         let mut failure = unknown_key(header.kid.as_deref());
         for key in self.0.iter().filter(fits) {
+            // `jsonwebtoken` accepts an RSA key of any size.
+            if matches!(&key.algorithm, AlgorithmParameters::RSA(rsa) if rsa.n.len() * 6 < 2048) {
+                failure = other("its key in the JWKS is too weak: an RSA key needs at least 2048 bits");
+                continue;
+            }
             let Ok(decoding) = DecodingKey::from_jwk(key) else { continue };
             if let Ok(opened) = jsonwebtoken::decode::<Claims>(token, &decoding, &validation) {
                 return Ok(opened.claims);
             }
-            failure = match &key.algorithm {
-                AlgorithmParameters::RSA(rsa) if rsa.n.len() * 6 < 2048 => {
-                    other("its key in the JWKS is too weak: an RSA key needs at least 2048 bits")
-                }
-                _ => other(BAD_SIGNATURE),
-            };
+            failure = other(BAD_SIGNATURE);
         }
         Err(failure)
     }

@@ -20,7 +20,7 @@ pub(crate) struct KeptFile(File);
 impl KeptFile {
     /// Returns the file if too many are kept already.
     pub(crate) fn new(file: File) -> Result<KeptFile, File> {
-        match KEPT.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |kept| (kept < *MAX_KEPT).then_some(kept + 1)) {
+        match KEPT.try_update(Ordering::Relaxed, Ordering::Relaxed, |kept| (kept < *MAX_KEPT).then_some(kept + 1)) {
             Ok(_) => Ok(KeptFile(file)),
             Err(_) => Err(file),
         }

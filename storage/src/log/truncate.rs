@@ -488,7 +488,7 @@ fn below(segment: &Segment, file: &DataFile, offset: i64) -> Result<RetainedBatc
         };
         if step.header.last_offset() >= offset {
             // Ignore offsets beyond the segment's end: a corrupt base offset must not keep the removed records from being saved.
-            below.next = Some(step.header.base_offset()).filter(|_| step.header.last_offset() < segment.end().offset);
+            below.next = (step.header.last_offset() < segment.end().offset).then(|| step.header.base_offset());
             break;
         }
         below = RetainedBatches {

@@ -50,7 +50,7 @@ impl BufferBudget {
 
     fn try_charge(&self, bytes: usize) -> bool {
         let raised = |used: usize| Some(used + bytes).filter(|used| *used <= self.limit);
-        self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, raised).is_ok()
+        self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, raised).is_ok()
     }
 }
 

@@ -4,7 +4,7 @@ use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::{ApiVersionsRequest, MetadataRequest};
 use jackdaw_test_support::wire::Quiet;
 use jackdaw_test_support::{Broker, Client, Options, requests, wire};
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 
 use crate::memory::memory_kib;
 use crate::serves;

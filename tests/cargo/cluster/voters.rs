@@ -2,7 +2,6 @@
 
 use jackdaw_protocol::messages::add_raft_voter_request::Listener;
 use jackdaw_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
-use jackdaw_protocol::messages::error_codes::CONTROLLER_ID_NOT_REGISTERED;
 use jackdaw_protocol::messages::{
     AddRaftVoterRequest, DescribeQuorumRequest, ResponseError, UnregisterControllerRequest,
 };
@@ -40,9 +39,9 @@ fn a_removed_voter_is_unregistered_and_added_again_without_waiting_for_the_commi
     let unregister =
         |id| cluster.client(node).call(0, &UnregisterControllerRequest::default().with_controller_id(id)).error_code;
     assert_eq!(unregister(node), ResponseError::InvalidRequest.code(), "it is a voter");
-    assert_eq!([-1, 77].map(unregister), [CONTROLLER_ID_NOT_REGISTERED.code(); 2]);
+    assert_eq!([-1, 77].map(unregister), [ResponseError::ControllerIdNotRegistered.code(); 2]);
     cluster.jackdaw(&["cluster", "remove-voter", &node.to_string(), "--yes"]);
-    assert_eq!([node, node].map(unregister), [0, CONTROLLER_ID_NOT_REGISTERED.code()]);
+    assert_eq!([node, node].map(unregister), [0, ResponseError::ControllerIdNotRegistered.code()]);
     assert_eq!(voters(&cluster), Some(2));
 
     let address = cluster.controller_address(node);

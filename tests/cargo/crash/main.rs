@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use jackdaw_test_support::{Broker, Cluster, ClusterOptions, Ledger, Over, PATIENCE, requests};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const KILLS: usize = 50;
 const TOPIC: &str = "crash";

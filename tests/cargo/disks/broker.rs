@@ -10,7 +10,7 @@ use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::volume::{FileSystem, Volume};
 use jackdaw_test_support::{Client, Ledger, Options, requests};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const TOPIC: &str = "power";
 

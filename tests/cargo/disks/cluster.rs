@@ -8,7 +8,7 @@ use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::volume::{FileSystem, Volume};
 use jackdaw_test_support::{Cluster, ClusterOptions, Ledger, Over, PATIENCE, requests};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rustix::process::Signal;
 
 const TOPIC: &str = "power";

@@ -9,7 +9,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, records};
 use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin};
 use jackdaw_test_support::volume::{FileSystem, Volume};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 const LOGS: usize = 3;

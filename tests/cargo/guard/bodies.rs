@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use jackdaw_protocol::guard::shape::{Field, Holds, Message, Scalar};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 /// The seed of a run: fixed, so that a failure comes back, unless `JACKDAW_SEED` names another.
 pub(crate) fn seed() -> u64 {

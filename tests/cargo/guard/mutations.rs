@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::bodies;
 use super::shapes::for_each;

@@ -11,7 +11,7 @@ use jackdaw_quorum::{
 };
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::support::Words;
 use tempfile::TempDir;

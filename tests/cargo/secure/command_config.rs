@@ -172,7 +172,7 @@ impl Relay {
     }
 
     fn accept(&self, mut client: TcpStream, broker: SocketAddr) {
-        if self.to_interrupt.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
+        if self.to_interrupt.try_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_ok() {
             let _ = client.read_exact(&mut [0; 4]);
             return;
         }

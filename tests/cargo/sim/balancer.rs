@@ -14,7 +14,7 @@ use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::placement;
 use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_quorum::Machine;
-use rand::Rng;
+use rand::RngExt;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const ON: (&str, &str) = ("balancer.mode", "on");

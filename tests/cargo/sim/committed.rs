@@ -13,7 +13,7 @@ use jackdaw_broker_core::txn::{
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec, EndTransactionMarker, records};
 use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin, Ticket, TxnCheck};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 const SEEDS: u64 = 100;

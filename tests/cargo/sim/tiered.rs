@@ -22,7 +22,7 @@ use jackdaw_storage::{
     Append, AppendOptions, Buffering, Hold, Log, LogConfig, LogDir, LogDirOptions, Origin, ReadError, Tiering,
 };
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tempfile::TempDir;
 
 use bucket::{Bucket, PARTITION};

@@ -12,7 +12,7 @@ use jackdaw_broker_core::txn::{
     TxnError, TxnVersion,
 };
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 const SEEDS: u64 = 400;
 const STEPS: usize = 400;

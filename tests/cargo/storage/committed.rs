@@ -13,7 +13,7 @@ use jackdaw_storage::{
     Append, AppendOptions, Buffering, CleanerMemory, CompactionHooks, Hold, Log, LogConfig, LogDir, Origin, Pace,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::support::*;
 

@@ -10,7 +10,7 @@ use jackdaw_storage::{
     Append, AppendOptions, CleanerMemory, CompactionHooks, Log, LogConfig, LogDir, LogDirOptions, Origin, Pace,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::support::*;
 use uuid::Uuid;

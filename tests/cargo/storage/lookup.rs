@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::{FileSystem, Log, LogConfig, LogDir, TimestampType};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::support::*;
 

@@ -34,7 +34,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use history::History;
 use jackdaw_storage::{BufferBudget, Log, LogConfig, LogDir};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::support::faulty::Faulty;
 use crate::support::pacer::SmallPacer;

@@ -9,7 +9,7 @@ use jackdaw_storage::{
     StorageError,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rustix::io::Errno;
 
 use crate::support::faulty::Faulty;

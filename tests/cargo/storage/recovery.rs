@@ -193,7 +193,7 @@ fn failing(operation: Operation, countdown: usize) -> Arc<dyn FileSystem> {
         let is_data = path.extension().is_some_and(|e| e == "log");
         if asked == operation
             && is_data
-            && left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)).is_err()
+            && left.try_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)).is_err()
         {
             return Err(std::io::Error::from_raw_os_error(5));
         }

@@ -11,7 +11,7 @@ use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::discard::{Limits, Reason};
 use jackdaw_storage::{Append, AppendOptions, FileSystem, Log, LogConfig, LogDir, OpenMode, Origin, ReadError};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::support::faulty::System;
 use crate::support::*;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use jackdaw_protocol::records::{Batch, Codec};
 use jackdaw_storage::{Append, AppendOptions, Log, LogConfig, LogDir, LogDirOptions, Origin};
 use rand::rngs::StdRng;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::support::*;
 

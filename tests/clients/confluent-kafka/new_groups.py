@@ -7,7 +7,6 @@ from typing import Any
 
 from confluent_kafka import AcknowledgeType, Consumer, ConsumerGroupType, KafkaException, Message, ShareConsumer
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
-
 from lifecycle import PARTITIONS, expect, make_records, wait_for
 
 BATCH = 300

@@ -1,7 +1,5 @@
 """librdkafka's producers and group members for the scenario rolling-migration. rolling_clients.py there has the commands and events."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import sys

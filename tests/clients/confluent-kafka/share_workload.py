@@ -9,7 +9,6 @@ from typing import Any
 
 from confluent_kafka import AcknowledgeType, ShareConsumer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, ResourceType
-
 from lifecycle import expect, wait_for
 from new_groups import checked
 from workload import PARTITIONS, Workload

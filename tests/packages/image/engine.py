@@ -175,7 +175,7 @@ class Container:
             "-G",
             group,
         ]
-        return subprocess.run(
+        return subprocess.run(  # noqa: PLW1510
             [*enter, *arguments], env=self.env, input=text, capture_output=True, text=True, timeout=PATIENCE
         )
 

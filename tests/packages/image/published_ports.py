@@ -40,7 +40,7 @@ def compose_up(image, file, volumes):
                 network.run(name, image, env=service["environment"], command=service["command"], volumes=mounts)
             )
         for container, service in zip(containers, services.values()):
-            wait_for("the health check", lambda: container.exec(*service["healthcheck"]["test"][1:]).returncode == 0)
+            wait_for("the health check", lambda: container.exec(*service["healthcheck"]["test"][1:]).returncode == 0)  # noqa: B023
         yield containers
 
 

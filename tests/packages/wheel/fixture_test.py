@@ -69,7 +69,7 @@ def test_the_data_is_deleted_after_an_exception(tmp_path, monkeypatch):
 def test_the_broker_stops_when_the_test_run_is_killed(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     program = "import jackdaw_broker, os\nwith jackdaw_broker.start(): os.kill(os.getpid(), 9)"
-    assert subprocess.run([sys.executable, "-c", program]).returncode == -9
+    assert subprocess.run([sys.executable, "-c", program]).returncode == -9  # noqa: PLW1510
     deadline = time.monotonic() + 60
     while os.listdir(tmp_path):
         assert time.monotonic() < deadline

@@ -4,7 +4,7 @@
 
 use libc::{EAGAIN, ECONNREFUSED, ECONNRESET, EPIPE, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP, ETIMEDOUT};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::scheduler::{MICROSECOND, MILLISECOND, NEVER, PROCESSES, SECOND, Scheduler, Wait};
 

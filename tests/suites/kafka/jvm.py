@@ -12,7 +12,7 @@ from results import Target
 HERE = Path(__file__).resolve().parent
 # Below the ephemeral ports, so that no client takes the port of a stopped node.
 FIRST_PORT = 20000
-OPENED = "io lang nio nio.file text time util util.concurrent util.regex util.stream".split()
+OPENED = ["io", "lang", "nio", "nio.file", "text", "time", "util", "util.concurrent", "util.regex", "util.stream"]
 
 
 def isolation() -> list[str]:
@@ -72,7 +72,7 @@ def start(
     }
     command = [
         *isolation(),
-        *"java -ea -Xms1g -Xmx2g -Xss2m -XX:+UseSerialGC -XX:TieredStopAtLevel=1".split(),
+        *["java", "-ea", "-Xms1g", "-Xmx2g", "-Xss2m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"],
         "-XX:ReservedCodeCacheSize=200m",
         "-XX:-UsePerfData",  # its file is named after the PID, which is 1 in every run
         f"-javaagent:{next(jars.glob('byte-buddy-agent-*.jar'))}",

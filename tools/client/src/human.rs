@@ -26,7 +26,7 @@ fn time_at(text: &str, now: Timestamp) -> Result<i64, String> {
     if text == "now" {
         return Ok(now.as_millisecond());
     }
-    let civil = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|zoned| zoned.timestamp());
+    let civil = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::UTC).ok().map(|zoned| zoned.timestamp());
     if let Some(time) = text.parse::<Timestamp>().ok().or_else(civil) {
         return Ok(time.as_millisecond());
     }

@@ -76,7 +76,7 @@ fn compact_date(number: i64) -> Option<(&'static str, Timestamp)> {
     };
     let pair = |place: u32| (padded / 100_i64.pow(place) % 100) as i8;
     let date = DateTime::new((padded / 100_i64.pow(5)) as i16, pair(4), pair(3), pair(2), pair(1), pair(0), 0).ok()?;
-    let time = date.to_zoned(TimeZone::UTC).ok()?.timestamp();
+    let time = date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
     RECENT.contains(&time.as_second()).then_some((&COMPACT_DATE[..digits], time))
 }
 

@@ -188,7 +188,7 @@ pub(super) fn read(
         Ok(login) => Some(login),
         Err(error) => {
             // A node alone has nobody to log in at.
-            errors.extend(Some(error).filter(|_| !is_alone));
+            errors.extend((!is_alone).then_some(error));
             None
         }
     };

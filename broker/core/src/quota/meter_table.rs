@@ -132,7 +132,7 @@ impl<M: Meter> ShardedMeters<M> {
             let grow = |len: usize| (len < capacity).then(|| len + 1);
             let entry = match shard.get_mut(&key) {
                 Some(entry) => entry,
-                None if self.len.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grow).is_ok() => {
+                None if self.len.try_update(Ordering::Relaxed, Ordering::Relaxed, grow).is_ok() => {
                     shard.entry(key).or_insert_with(|| Entry::new(named, limit))
                 }
                 None => continue,

@@ -53,7 +53,7 @@ fn some_other_brokers(broker: &Broker) -> Vec<Peer> {
     let image = broker.topics.image();
     let others = image.brokers.keys().filter(|id| **id != broker.node_id());
     let addresses = others.filter_map(|id| Some((*id, broker.channel.broker_address(&image, *id)?)));
-    let chosen = addresses.choose_multiple(&mut rand::rng(), COMPARED);
+    let chosen = addresses.sample(&mut rand::rng(), COMPARED);
     chosen.into_iter().map(|(id, address)| broker.channel.unshared(id, address)).collect()
 }
 

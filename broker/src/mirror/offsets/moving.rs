@@ -28,7 +28,10 @@ impl Copier<'_> {
     pub(super) async fn give_way(&self, groups: &[SourceGroup], report: &mut Report) {
         for SourceGroup { id, .. } in groups.iter().filter(|it| runs_at_source(it) && self.has_local_members(&it.id)) {
             tracing::info!(mirror = self.name, group = ?id, "removing the members of a group that runs at the source");
-            let removed = self.broker.groups.step(id, |shard, step| Ok(shard.remove_members(id, step)));
+            let removed = self.broker.groups.step(id, |shard, step| {
+                shard.remove_members(id, step);
+                Ok(())
+            });
             if let Err(error) = removed.wait().await {
                 report.fail(id, error);
             }

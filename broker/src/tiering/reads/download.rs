@@ -188,7 +188,7 @@ impl TieredReads {
     /// Reserves `bytes` of the cache for a response, unless responses would then hold more than half of it.
     fn try_lend(&self, bytes: usize) -> bool {
         let limit = self.lending_limit();
-        self.lent_bytes.fetch_update(Relaxed, Relaxed, |lent| (lent + bytes <= limit).then_some(lent + bytes)).is_ok()
+        self.lent_bytes.try_update(Relaxed, Relaxed, |lent| (lent + bytes <= limit).then_some(lent + bytes)).is_ok()
     }
 
     fn lending_limit(&self) -> usize {

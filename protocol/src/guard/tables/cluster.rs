@@ -73,15 +73,16 @@ pub(super) const APIS: &[Api] = &[
     Api {
         key: 63,
         name: "BrokerHeartbeat",
-        request: message(0..=1).flexible(0).of(&[
+        request: message(0..=2).flexible(0).of(&[
             int32("broker_id"),
             int64("broker_epoch"),
             int64("current_metadata_offset"),
             bool("want_fence"),
             bool("want_shut_down"),
             uuids("offline_log_dirs").since(1).tag(0),
+            uuids("cordoned_log_dirs").since(2).nullable().tag(1),
         ]),
-        response: message(0..=1).flexible(0).of(&[
+        response: message(0..=2).flexible(0).of(&[
             int32("throttle_time_ms"),
             int16("error_code"),
             bool("is_caught_up"),

@@ -1,6 +1,6 @@
 use jackdaw_test_seeds::seeds;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::*;
 use crate::records::{Batch, BatchBuilder, DecodeError, filler, records, stamp_log_append_time};

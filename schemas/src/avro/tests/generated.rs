@@ -159,7 +159,7 @@ fn a_backward_compatible_schema_reads_old_records() {
     let (mut verdicts, mut exceptions) = ([0; 2], Vec::new());
     for seed in seeds(4_000) {
         let rng = &mut StdRng::seed_from_u64(seed);
-        let (old, new) = (schema(seed, 0, &mut None), schema(seed, 0, &mut Some(rng.clone())));
+        let (old, new) = (schema(seed, 0, &mut None), schema(seed, 0, &mut Some(StdRng::seed_from_u64(seed))));
         if old == new {
             continue;
         }

@@ -23,7 +23,7 @@ fn keyword(rng: &mut StdRng, depth: u32) -> (&'static str, Value) {
     let sub = |rng: &mut StdRng| subschema(rng, depth - 1);
     let recursive = |rng: &mut StdRng| if rng.random_ratio(1, 6) { json!({"$ref": "#"}) } else { sub(rng) };
     let (keywords, value): (&[_], _) = match rng.random_range(0..if depth == 0 { 8 } else { 22 }) {
-        0 | 1 => (&["type"], graph::Types::NAMED.choose_multiple(rng, 3).map(|it| it.0).collect()),
+        0 | 1 => (&["type"], graph::Types::NAMED.sample(rng, 3).map(|it| it.0).collect()),
         2 => return (graph::BOUNDS.choose(rng).unwrap().keyword, rng.random_range(0..3).into()),
         3 => (&["multipleOf", "minContains", "maxContains", "const"], rng.random_range(1..3).into()),
         4 => (&["enum"], json!([false, record(rng, 1)])),

@@ -112,7 +112,7 @@ fn who_has_no_key_of_the_set_cannot_make_a_token() {
     assert_eq!(unknown, Err(Invalid::UnknownKey(Some("two".to_owned()))));
     // With the secret key that somebody has put into a public set.
     let header = Header::new(Algorithm::HS256);
-    let token = jsonwebtoken::encode(&header, &claims(), &EncodingKey::from_secret(b"secret")).unwrap();
+    let token = jsonwebtoken::encode(&header, &claims(), &EncodingKey::from_secret(b"secret").unwrap()).unwrap();
     assert!(rules().check(&token, &keys, NOW).is_err());
     let good = sign(&key, None, &claims());
     for end in 0..good.len() {
@@ -189,6 +189,17 @@ fn rsa_modulus_may_have_a_leading_zero_padding_or_the_standard_alphabet() {
         }
     }
     assert!(check(BASE64_URL_SAFE.encode(&modulus[..128])).unwrap_err().to_string().contains("too weak"));
+}
+
+#[test]
+fn a_correct_signature_of_a_weak_rsa_key_is_rejected() {
+    // Signed by OpenSSL, with a key of 1,024 bits.
+    let modulus = "lRwXNu9bTzyMpYQ94Gc1yGgW6A_LS70taGh6wrwnDlTa05Zkh7h0kS8VLuVjoW19WPHShDj_kRMhOMK_nnPSViXnY4\
+                   RlredqBf1l1IAcRGno6o6aa6ZM3ITd0g0rQtiTGvECVF0_T-oQdnsfLNyAfB9acaSBfGdXSh36GScYbnc";
+    let token = "eyJhbGciOiJSUzI1NiJ9.e30.LoKDhhvM49bZj_hoP66pO8j8exC-99ulVI5c_yaNWWfGBS9KRhnMsy72ypHM0oQSqexxUv06OFW\
+                 VAD_-kljwi1HyqZTKE1ymxMaKxW_WoPorDdO9MOeHvJpO6xQvS1W0WK3d0RlPi25XVxjLjo3RG-e_UacvRiK_LAL3m9zaABo";
+    let keys = set(&[&json!({"kty": "RSA", "e": "AQAB", "n": modulus})]);
+    assert!(keys.open(token).unwrap_err().to_string().contains("too weak"));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use jackdaw_quorum::{Append, Disk, Writer};
 use parking_lot::Mutex;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 #[derive(Default)]

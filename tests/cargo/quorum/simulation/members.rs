@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use jackdaw_quorum::{MembershipError, ObserveError, Observer, Options, Quorum, StartError, Voters};
-use rand::Rng;
+use rand::RngExt;
 
 use crate::simulation::network::{Weather, Wire};
 use crate::simulation::oracle::Ledger;

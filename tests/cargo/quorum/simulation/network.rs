@@ -9,7 +9,7 @@ use bytes::Bytes;
 use jackdaw_quorum::{Call, CallError, Quorum, Target, Transport};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::simulation::oracle::Ledger;
 

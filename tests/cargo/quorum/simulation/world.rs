@@ -9,7 +9,7 @@ use jackdaw_quorum::{Observer, Options, ProposeError, Quorum, StartError, Voters
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::simulation::disk::Platter;
 use crate::simulation::network::{Net, Weather, Wire};

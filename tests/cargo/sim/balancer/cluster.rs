@@ -16,7 +16,7 @@ use jackdaw_broker_core::metadata::machine::{self, CommandResult, MetadataMachin
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record, Registration};
 use jackdaw_quorum::{At, Command, Machine};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 pub(crate) const DEFAULTS: ElectionDefaults = ElectionDefaults { min_insync_replicas: 2, unclean: false };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{CONTROLLER, Event, Mistake, NODES, PARTITIONS, TOPIC_ID, TROUBLE, World};
 use crate::node::{Role, partition_of};

@@ -2,7 +2,7 @@
 //! that is left, also once the indexes were lost and made again.
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::*;
 use jackdaw_storage::Buffering;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use jackdaw_storage::{AppendOptions, LogDir};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::transactions::{committed_rows, end};
 use super::*;

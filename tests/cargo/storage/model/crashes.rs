@@ -1,7 +1,7 @@
 //! What crashes do to the log, and what a start has to find.
 
 use jackdaw_storage::{Hold, LogDir, LogDirOptions};
-use rand::Rng;
+use rand::RngExt;
 
 use crate::model::{Model, disk_at, open_on};
 use crate::support::*;

@@ -1,6 +1,6 @@
 //! Slow readers, which hold slices of the log across truncations, appends and compactions.
 
-use rand::Rng;
+use rand::RngExt;
 
 use crate::model::Model;
 

@@ -7,7 +7,7 @@ use jackdaw_storage::{
     Append, AppendError, AppendOptions, Buffering, CleanerMemory, CompactError, Compacted, CompactionHooks, Hold, Log,
     Origin, Pace, StorageError,
 };
-use rand::Rng;
+use rand::RngExt;
 
 use crate::model::Model;
 use crate::model::history::{Appended, Record, read_log, records_of};

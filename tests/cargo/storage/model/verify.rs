@@ -1,7 +1,7 @@
 //! Whether the log holds what the history says.
 
 use jackdaw_storage::ReadError;
-use rand::Rng;
+use rand::RngExt;
 
 use crate::model::Model;
 use crate::model::history::{read_log, records_of};

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::Mutex;
 
 use jackdaw_storage::{FileSystem, OpenMode, Operation};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rustix::io::Errno;
 

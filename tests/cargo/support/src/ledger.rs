@@ -9,7 +9,7 @@ use jackdaw_checker::ledger::{self, Records};
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::DATA_LOSS;
 use crate::batch::{Batch, Record};

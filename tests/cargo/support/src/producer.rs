@@ -141,7 +141,7 @@ impl Producer {
             .with_transactional_id(self.id.clone())
             .with_group_id(group)
             .with_member_id(text(member))
-            .with_generation_id(generation)
+            .with_generation_id_or_member_epoch(generation)
             .with_producer_id(self.identity.0.into())
             .with_producer_epoch(self.identity.1)
             .with_topics(vec![committed]);

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import urllib.parse
 import urllib.request
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from pathlib import Path
 
@@ -28,7 +28,6 @@ JACKDAW, BOOTSTRAP, REGISTRY, CONSOLE = sys.argv[1:5]
 SEED, CONDITIONS = int(sys.argv[5]), int(sys.argv[6])
 RECORDS = 40
 OPERATORS = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
-UTC = timezone.utc
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 SINGLE_VALUES = {
     "google.protobuf.Timestamp": lambda message: message.ToDatetime(UTC),
@@ -142,7 +141,7 @@ def new_json():
 
 def parse_json(data, _context):
     record = json.loads(data, parse_float=Decimal)
-    return record | {"created": datetime.fromisoformat(record["created"].replace("Z", "+00:00"))}
+    return record | {"created": datetime.fromisoformat(record["created"])}
 
 
 def from_protobuf(message):

@@ -6,7 +6,7 @@ use std::mem;
 use jackdaw_simulation::disks::{Change, Condition, Disks, Inode, MOUNT_PREFIX};
 use jackdaw_simulation::scheduler::{Event, MICROSECOND, MILLISECOND, NEVER, SECOND, Wait};
 use jackdaw_simulation::{SHARED, world};
-use rand::Rng;
+use rand::RngExt;
 
 use crate::kernel::{Errno, Outcome, call};
 use crate::{baton, descriptors, threads};

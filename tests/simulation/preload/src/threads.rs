@@ -8,7 +8,7 @@ use std::{mem, ptr, slice};
 use jackdaw_simulation::scheduler::{Exiting, MICROSECOND, NEVER, SECOND, Wait};
 use jackdaw_simulation::world;
 use libc::{pthread_attr_t, pthread_key_t, pthread_t, timespec};
-use rand::RngCore;
+use rand::Rng;
 
 use crate::baton;
 use crate::kernel::{Outcome, call, to_c};

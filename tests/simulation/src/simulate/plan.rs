@@ -15,7 +15,7 @@ use jackdaw_simulation::scheduler::{Event, MILLISECOND, Trigger};
 use jackdaw_tiered::mock::{self, Op};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 pub(crate) use migration::MIRRORED_TOPIC;
 
@@ -210,8 +210,8 @@ pub(crate) fn draw(seed: u64, is_migration: bool) -> (Setup, Vec<Step>) {
         return draw_load(random);
     }
     let counts = (random.random_range(1..=3), random.random_range(0..=3));
-    let mut faults = Vec::from_iter(NODE_FAULTS.choose_multiple(random, counts.0).copied());
-    faults.extend(OTHER_FAULTS.choose_multiple(random, counts.1));
+    let mut faults = Vec::from_iter(NODE_FAULTS.sample(random, counts.0).copied());
+    faults.extend(OTHER_FAULTS.sample(random, counts.1));
     let setup = draw_setup(random, &faults);
     let mut planner = Planner { random, setup: &setup, faults, steps: vec![Step::ExpectRecovery] };
     let episode_ends: [usize; EPISODES] = std::array::from_fn(|_| {
@@ -310,7 +310,7 @@ impl Planner<'_> {
         let (brokers, limits) =
             (self.shuffled(self.setup.brokers), [Step::LimitDisks(400_000), Step::LimitLinks(200_000)]);
         let count = self.random.random_range(1..=limits.len());
-        self.steps.extend(limits.choose_multiple(self.random, count).cloned());
+        self.steps.extend(limits.sample(self.random, count).cloned());
         self.steps.push(Step::Burst(pick(self.random, &[400_000, 1_200_000])));
         self.steps.push(Step::Sleep(Duration::from_millis(self.random.random_range(50..1_000))));
         let reassign =

@@ -12,7 +12,7 @@ use std::{fs, io};
 
 use jackdaw_simulation::disks::{Change, Disks};
 use jackdaw_simulation::world;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 #[derive(Clone, Default)]

@@ -5,7 +5,7 @@ use jackdaw_protocol::records::Codec;
 use jackdaw_terminal::duration::Unit;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::Serialize;
 
 /// So that it draws others than the schedule does.

@@ -7,7 +7,7 @@ use jackdaw_checker::entry::{Entry, EntryType, Function, Mark, Micro};
 use jackdaw_checker::{Limits, Report};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::script::judge;
 use crate::simulated::{history, seeds};

@@ -10,7 +10,7 @@ use jackdaw_checker::entry::{Ends, Entry, EntryType, Function, Mark, Micro};
 use jackdaw_checker::{Limits, Weight};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::script::{judge, text};
 

@@ -32,7 +32,7 @@ impl DateFormat {
 
     /// Formats milliseconds since 1970 in UTC.
     pub(super) fn format(&self, ms: i64) -> Result<String, CliError> {
-        let time = Timestamp::from_millisecond(ms).map(|time| time.to_zoned(TimeZone::UTC));
+        let time = Timestamp::from_millisecond(ms).map(|time| time.to_zoned_datetime(TimeZone::UTC));
         let text = time.and_then(|time| strtime::format(self.0.as_str(), &time));
         text.map_err(|error| CliError::Failed(format!("--date-format: {error}")))
     }

@@ -8,7 +8,7 @@ use super::*;
 const KAFKA_RECORDS: &str = include_str!("../../../tests/fixtures/transaction-state-kafka.txt");
 
 fn from_hex(text: &str) -> Vec<u8> {
-    let pairs = text.as_bytes().chunks_exact(2);
+    let pairs = text.as_bytes().as_chunks::<2>().0.iter();
     pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
 }
 

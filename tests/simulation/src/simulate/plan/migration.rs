@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::{EPISODES, NODE_FAULTS, Planner, REPLICAS, Setup, Step, broker_address, draw_setup, pick};
 
@@ -16,7 +16,7 @@ pub(crate) const MIRRORED_TOPIC: &str = "orders";
 pub(super) fn draw(seed: u64) -> (Setup, Vec<Step>) {
     let random = &mut StdRng::seed_from_u64(seed);
     let count = random.random_range(1..=3);
-    let faults = Vec::from_iter(NODE_FAULTS.choose_multiple(random, count).copied());
+    let faults = Vec::from_iter(NODE_FAULTS.sample(random, count).copied());
     let setup = Setup { nodes: REPLICAS, source_nodes: REPLICAS, ..draw_setup(random, &faults) };
     let mut planner = Planner { random, setup: &setup, faults, steps: vec![Step::ExpectRecovery] };
     (0..EPISODES).for_each(|_| planner.add_migration_episode());

@@ -16,7 +16,7 @@ use jackdaw_client::{Client, ClientError, text};
 use jackdaw_protocol::messages::describe_mirrors_response::DescribedMirror;
 use jackdaw_protocol::messages::{AlterMirrorRequest, DescribeMirrorsRequest};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jackdaw_tiered::mock::{Fault, Op};
-use rand::Rng;
+use rand::RngExt;
 
 use super::nemesis::Nemesis;
 use super::schedule::Kind;

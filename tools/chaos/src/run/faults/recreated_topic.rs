@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use jackdaw_client::consumer::member::{Member, MemberState};
 use jackdaw_client::{Client, ClientError};
-use rand::Rng;
+use rand::RngExt;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::cluster_changes::Whose;
 use super::multi_step::{Missed, STEP, Undo};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 
 use super::cluster_changes::{Whose, numbers};
 use super::multi_step::{Missed, STEP, Undo};

@@ -2,7 +2,7 @@
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::step::{Action, Modifier, Step};
 
@@ -101,7 +101,7 @@ fn disturb(step: Step, events: &[&str], random: &mut StdRng) -> Vec<Step> {
     let is_decisive = moves_clients
         || matches!(step.action, A::Failback | A::Restore | A::TierOn | A::TierOff | A::DisklessOff | A::Undelete);
     let count = if is_decisive { random.random_range(0..=3) } else { usize::from(random.random_bool(0.2)) };
-    let chosen: Vec<&str> = events.choose_multiple(random, count).copied().collect();
+    let chosen: Vec<&str> = events.sample(random, count).copied().collect();
     let mut result: Vec<Step> = chosen.into_iter().flat_map(|event| in_context(steps(event), random)).collect();
     if !random.random_bool(0.05) {
         result.push(step);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_client::ClientError;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::client::{ChaosClient, attempt};
 use super::side_topics::{self, PATIENCE, PAUSE, SEGMENT_MS, Side};

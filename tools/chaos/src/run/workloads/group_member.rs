@@ -18,7 +18,7 @@ use jackdaw_protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, ResponseError, StrBytes, SyncGroupRequest,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::client::{ATTEMPT, attempt, late};
 use super::consumer::{self, COMMIT_EVERY, Consumer};

@@ -11,7 +11,7 @@ use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicPro
 use jackdaw_protocol::messages::{InitProducerIdRequest, ProduceRequest, ResponseError};
 use jackdaw_protocol::records::BatchBuilder;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::client::{ATTEMPT, ChaosClient, attempt, late};
 use super::history::{Recorder, Sample};

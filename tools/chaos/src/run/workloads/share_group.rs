@@ -13,7 +13,7 @@ use jackdaw_client::{Client, ClientError, ShareOffsets};
 use jackdaw_protocol::records::records;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::client::{ChaosClient, attempt};
 use super::consumer::{BATCH_MAX, number};

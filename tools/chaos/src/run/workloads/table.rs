@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use jackdaw_client::ClientError;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::client::attempt;
 use super::side_topics::{PATIENCE, PAUSE, SEGMENT_MS, Side};

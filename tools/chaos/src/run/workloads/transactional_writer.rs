@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use jackdaw_checker::entry::{EntryType, Function, Micro};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::consumer::{self, Consumer};
 use super::history::{Process, Recorder};
@@ -114,7 +114,7 @@ impl Writer<'_> {
     /// Some keys, and what is written to each.
     fn draw(&mut self) -> Vec<(Key, Vec<i64>)> {
         let count = self.random.random_range(1..=KEYS_MAX);
-        let keys: Vec<Key> = self.load.sources.choose_multiple(&mut self.random, count).cloned().collect();
+        let keys: Vec<Key> = self.load.sources.sample(&mut self.random, count).cloned().collect();
         let mut values = || {
             let count = self.random.random_range(1..=RECORDS_MAX);
             let first = self.recorder.values(count);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::driver::{Driver, SESSION_MS, join, static_join, subscription};
 use crate::group::classic::{ClassicGroup, Join, Leaving, StateName, Sync};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::*;
 use crate::group::classic::StateName;

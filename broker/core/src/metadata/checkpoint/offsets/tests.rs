@@ -1,6 +1,6 @@
 use jackdaw_test_seeds::seeds;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 use super::builder::{MAX_RESETS, MIN_KEPT_MS};

@@ -20,7 +20,7 @@ use jackdaw_protocol::messages::{
     StrBytes, SyncGroupRequest,
 };
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Checked, Side, State};

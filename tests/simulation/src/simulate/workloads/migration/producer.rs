@@ -13,7 +13,7 @@ use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicPro
 use jackdaw_protocol::messages::{ProduceRequest, ResponseError};
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::{Instant, sleep};
 
 use super::{Checked, Side, State};

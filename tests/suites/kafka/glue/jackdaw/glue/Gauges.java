@@ -66,10 +66,9 @@ public final class Gauges {
    */
   public static Metrics of(Node node) {
     if (StackWalker.getInstance()
-        .walk(
-            frames ->
-                frames.noneMatch(
-                    frame -> frame.getMethodName().equals("confirmReauthenticationMetrics")))) {
+        .walk(frames ->
+            frames.noneMatch(
+                frame -> frame.getMethodName().equals("confirmReauthenticationMetrics")))) {
       throw new NotApplicable(node.lane, "needs BrokerServer.metrics");
     }
     Metrics metrics = new Metrics();

@@ -89,19 +89,18 @@ public final class Metadata extends View {
 
   private Optional<org.apache.kafka.common.Node> aliveBroker(Object id, Object listener) {
     return Optional.ofNullable(metadata(List.of()).brokersById().get(id))
-        .map(
-            known -> {
-              Node newest =
-                  node.cluster.nodes.stream()
-                      .filter(n -> n.id == known.id() && n.hasBrokerRole)
-                      .reduce((a, b) -> b)
-                      .orElseThrow();
-              return new org.apache.kafka.common.Node(
-                  known.id(),
-                  "localhost",
-                  newest.port(((ListenerName) listener).value()),
-                  known.rack());
-            });
+        .map(known -> {
+          Node newest =
+              node.cluster.nodes.stream()
+                  .filter(n -> n.id == known.id() && n.hasBrokerRole)
+                  .reduce((a, b) -> b)
+                  .orElseThrow();
+          return new org.apache.kafka.common.Node(
+              known.id(),
+              "localhost",
+              newest.port(((ListenerName) listener).value()),
+              known.rack());
+        });
   }
 
   public KRaftMetadataCache metadataCache() {
@@ -122,14 +121,13 @@ public final class Metadata extends View {
             "getLeaderAndIsr",
             a ->
                 createdPartition((String) a[0], (int) a[1])
-                    .map(
-                        p ->
-                            new LeaderAndIsr(
-                                p.leaderId(),
-                                p.leaderEpoch(),
-                                p.isrNodes(),
-                                LeaderRecoveryState.RECOVERED,
-                                0)))
+                    .map(p ->
+                        new LeaderAndIsr(
+                            p.leaderId(),
+                            p.leaderEpoch(),
+                            p.isrNodes(),
+                            LeaderRecoveryState.RECOVERED,
+                            0)))
         .on("hasAliveBroker", a -> metadata(List.of()).brokersById().containsKey(a[0]))
         .on("getAliveBrokerNode", a -> aliveBroker(a[0], a[1]))
         .on(

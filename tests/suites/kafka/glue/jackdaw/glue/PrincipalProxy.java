@@ -15,17 +15,16 @@ final class PrincipalProxy {
 
   PrincipalProxy(int port, int nodePort, String user) throws IOException {
     server = new ServerSocket(port, 200, InetAddress.getLoopbackAddress());
-    spawn(
-        () -> {
-          try {
-            while (true) {
-              Socket client = server.accept();
-              spawn(() -> serve(client, nodePort, user));
-            }
-          } catch (IOException closed) {
-            // The node has stopped.
-          }
-        });
+    spawn(() -> {
+      try {
+        while (true) {
+          Socket client = server.accept();
+          spawn(() -> serve(client, nodePort, user));
+        }
+      } catch (IOException closed) {
+        // The node has stopped.
+      }
+    });
   }
 
   @SuppressWarnings("try") // closing the connection early ends the copy in the other direction
@@ -34,15 +33,14 @@ final class PrincipalProxy {
         Wire node = new Wire(nodePort, user)) {
       client.setTcpNoDelay(true);
       node.socket.setSoTimeout(0);
-      spawn(
-          () -> {
-            try {
-              client.getInputStream().transferTo(node.socket.getOutputStream());
-              node.socket.shutdownOutput();
-            } catch (IOException closed) {
-              node.close();
-            }
-          });
+      spawn(() -> {
+        try {
+          client.getInputStream().transferTo(node.socket.getOutputStream());
+          node.socket.shutdownOutput();
+        } catch (IOException closed) {
+          node.close();
+        }
+      });
       node.socket.getInputStream().transferTo(client.getOutputStream());
     } catch (IOException closed) {
       // Either side may close.

@@ -107,10 +107,8 @@ public final class Replicas extends View {
                 new DescribeConfigsRequestData().setResources(List.of(resource))),
             4);
     return response.data().results().get(0).configs().stream()
-        .filter(
-            c ->
-                c.value() != null
-                    && List.of(sources).contains(ConfigSource.forId(c.configSource())))
+        .filter(c ->
+            c.value() != null && List.of(sources).contains(ConfigSource.forId(c.configSource())))
         .collect(Collectors.toMap(c -> c.name(), c -> c.value()));
   }
 

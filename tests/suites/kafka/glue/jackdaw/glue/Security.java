@@ -56,14 +56,12 @@ public final class Security extends View {
                                           .stream().map(CreateAclsRequest::aclCreation).toList())),
                           3);
                   return response.results().stream()
-                      .map(
-                          r ->
-                              CompletableFuture.completedFuture(
-                                  r.errorCode() == 0
-                                      ? AclCreateResult.SUCCESS
-                                      : new AclCreateResult(
-                                          Errors.forCode(r.errorCode())
-                                              .exception(r.errorMessage()))))
+                      .map(r ->
+                          CompletableFuture.completedFuture(
+                              r.errorCode() == 0
+                                  ? AclCreateResult.SUCCESS
+                                  : new AclCreateResult(
+                                      Errors.forCode(r.errorCode()).exception(r.errorMessage()))))
                       .toList();
                 })
             .on(
@@ -80,19 +78,17 @@ public final class Security extends View {
                                               .toList())),
                           3);
                   return response.filterResults().stream()
-                      .map(
-                          r ->
-                              CompletableFuture.completedFuture(
-                                  r.errorCode() != 0
-                                      ? new AclDeleteResult(
-                                          Errors.forCode(r.errorCode()).exception(r.errorMessage()))
-                                      : new AclDeleteResult(
-                                          r.matchingAcls().stream()
-                                              .map(
-                                                  acl ->
-                                                      new AclDeleteResult.AclBindingDeleteResult(
-                                                          DeleteAclsResponse.aclBinding(acl)))
-                                              .toList())))
+                      .map(r ->
+                          CompletableFuture.completedFuture(
+                              r.errorCode() != 0
+                                  ? new AclDeleteResult(
+                                      Errors.forCode(r.errorCode()).exception(r.errorMessage()))
+                                  : new AclDeleteResult(
+                                      r.matchingAcls().stream()
+                                          .map(acl ->
+                                              new AclDeleteResult.AclBindingDeleteResult(
+                                                  DeleteAclsResponse.aclBinding(acl)))
+                                          .toList())))
                       .toList();
                 })
             .build();

@@ -46,18 +46,16 @@ final class Settings {
   Settings(Lane lane, Map<String, Object> originals, Ports ports) {
     this.lane = lane;
     this.ports = ports;
-    originals.forEach(
-        (key, value) -> {
-          if (value != null) given.put(key, text(value));
-        });
+    originals.forEach((key, value) -> {
+      if (value != null) given.put(key, text(value));
+    });
     controllerListeners =
         list(given.getOrDefault("controller.listener.names", "").toUpperCase(Locale.ROOT));
     hasAuthorizer = !given.getOrDefault("authorizer.class.name", "").isEmpty();
     listeners = addresses(given.getOrDefault("listeners", "PLAINTEXT://localhost:0"));
-    listeners.forEach(
-        (name, address) -> {
-          if (address.port != 0) ports.fix(name, address.port);
-        });
+    listeners.forEach((name, address) -> {
+      if (address.port != 0) ports.fix(name, address.port);
+    });
     String standard = "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
     for (String pair :
         list(
@@ -224,12 +222,11 @@ final class Settings {
   private void noteUnsupported() {
     if ("true".equals(given.get("remote.log.storage.system.enable")))
       throw new NotApplicable(lane, "needs a Java plugin for tiered storage");
-    given.forEach(
-        (key, value) -> {
-          if (emulatesPrincipals && key.equals("principal.builder.class")) return;
-          if (list(value).stream().anyMatch(Settings::isTestClass))
-            lane.unsupported = "needs a Java plugin: " + key;
-        });
+    given.forEach((key, value) -> {
+      if (emulatesPrincipals && key.equals("principal.builder.class")) return;
+      if (list(value).stream().anyMatch(Settings::isTestClass))
+        lane.unsupported = "needs a Java plugin: " + key;
+    });
   }
 
   private static boolean isTestClass(String name) {

@@ -212,10 +212,9 @@ final class Listener implements TestExecutionListener {
             .replace(Rows.OUT.toString(), "OUT");
     String where =
         Arrays.stream(failure.getStackTrace())
-            .filter(
-                frame ->
-                    frame.getFileName() != null
-                        && frame.getFileName().matches("\\w+Test\\.(java|scala)"))
+            .filter(frame ->
+                frame.getFileName() != null
+                    && frame.getFileName().matches("\\w+Test\\.(java|scala)"))
             .map(frame -> frame.getFileName() + ":" + frame.getLineNumber() + " ")
             .findFirst()
             .orElse("");

@@ -163,9 +163,8 @@ public final class Runner {
     if (methods.values().stream().anyMatch(Runner::isClusterTest))
       methods.values().removeIf(m -> !isClusterTest(m));
     Map<String, List<DiscoverySelector>> byName = new LinkedHashMap<>();
-    methods.forEach(
-        (selector, method) ->
-            byName.computeIfAbsent(method.getName(), name -> new ArrayList<>()).add(selector));
+    methods.forEach((selector, method) ->
+        byName.computeIfAbsent(method.getName(), name -> new ArrayList<>()).add(selector));
     return byName;
   }
 
@@ -188,10 +187,8 @@ public final class Runner {
     methods.keySet().removeIf(method -> exclude(type, method));
     boolean sharesCluster =
         !Stream.of(BeforeAll.class, AfterAll.class)
-            .map(
-                a ->
-                    AnnotationSupport.findAnnotatedMethods(
-                        type, a, HierarchyTraversalMode.TOP_DOWN))
+            .map(a ->
+                AnnotationSupport.findAnnotatedMethods(type, a, HierarchyTraversalMode.TOP_DOWN))
             .flatMap(List::stream)
             .allMatch(Hooks::isThreadCheck);
     if (!sharesCluster) {
