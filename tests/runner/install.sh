@@ -44,17 +44,26 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   [[ ${*:2} != *gray-failures* && ${*:2} != *production-day* ]] || wanted+=(ip unshare mkfs.ext4)
   for program in "${wanted[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]:-$program}"); done
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+  need_current_python "$1"
   ((${#missing[@]})) || return 0
   if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
     # The Rust tests need none of these.
     if [[ $1 == gate && -z ${JACKDAW_SKIP_NOTHING:-} && " ${missing[*]} " != *\ @(build-essential|git|procps|util-linux)\ * ]]; then
-      absent=("${missing[@]}")
+      absent+=("${missing[@]}")
       return
     fi
     cannot "tests/run $1 needs programs that it cannot install here. On Debian or Ubuntu: sudo apt-get install ${missing[*]}"
   fi
   say "installing ${missing[*]}"
   tests/runner/debian "${missing[@]}" || give_up
+  need_current_python "$1"
+}
+need_current_python() { # TIER or PART: a distribution's package may be too old
+  local problem="tests/run needs Python 3.15 or later as python3. Install it from python.org, or with pyenv or uv."
+  if ! command -v python3 >/dev/null || python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'; then return 0; fi
+  [[ $1 == gate && -z ${JACKDAW_SKIP_NOTHING:-} ]] || cannot "$problem"
+  echo "$problem" >&2
+  absent+=(python3)
 }
 can_run() { # CHECK: of the gate, with the packages that are absent
   local package packages

@@ -244,7 +244,7 @@ fn fail(error: &dyn std::fmt::Display) -> ExitCode {
 }
 
 fn fail_on_used_port(error: &dyn std::fmt::Display) -> ExitCode {
-    fail(error);
+    let _ = fail(error);
     ExitCode::from(PORT_IN_USE_EXIT_CODE)
 }
 
@@ -363,7 +363,7 @@ async fn serve(
     tracing::info!("stopping: beginning a controlled shutdown");
     notify::tell(notify::STOPPING);
     if let Err(error) = running.stop_unless_stuck().await {
-        fail(&error);
+        let _ = fail(&error);
         // Dropping the runtime would wait for the stuck thread.
         std::process::exit(1);
     }

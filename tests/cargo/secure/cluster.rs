@@ -109,7 +109,7 @@ impl Clients<'_> {
             let known = client.try_call(9, &request, ANSWER)?;
             let partition = known.topics.first()?.partitions.first()?;
             let is_led = partition.leader_id.0 > 0 && partition.isr_nodes.len() >= in_sync;
-            self.enter(cluster, Some(partition.leader_id.0).filter(|_| is_led)?)
+            self.enter(cluster, is_led.then_some(partition.leader_id.0)?)
         })
     }
 

@@ -8,12 +8,10 @@ pub(crate) fn murmur2(data: &[u8]) -> u32 {
         let word = word.wrapping_mul(M);
         (word ^ (word >> 24)).wrapping_mul(M)
     };
-    let words = data.chunks_exact(4);
-    let tail = words.remainder();
+    let (words, tail) = data.as_chunks();
     let mut hash = SEED ^ data.len() as u32;
     for word in words {
-        let word = u32::from_le_bytes([word[0], word[1], word[2], word[3]]);
-        hash = hash.wrapping_mul(M) ^ mix(word);
+        hash = hash.wrapping_mul(M) ^ mix(u32::from_le_bytes(*word));
     }
     if !tail.is_empty() {
         let rest = tail.iter().rev().fold(0, |rest, &byte| rest << 8 | u32::from(byte));

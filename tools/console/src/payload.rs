@@ -163,7 +163,7 @@ pub(crate) fn parse(text: &str, encoding: Encoding) -> Result<Vec<u8>, String> {
             if !digits.len().is_multiple_of(2) {
                 return Err("hex needs two digits for each byte".to_owned());
             }
-            Ok(digits.chunks_exact(2).map(|pair| (pair[0] * 16 + pair[1]) as u8).collect())
+            Ok(digits.as_chunks().0.iter().map(|[high, low]| (high * 16 + low) as u8).collect())
         }
         Encoding::Json | Encoding::Schema => match serde_json::from_str::<IgnoredAny>(text) {
             Ok(_) => Ok(text.into()),

@@ -23,9 +23,10 @@ pub fn binary() -> &'static Path {
         if let Some(path) = std::env::var_os("JACKDAW_BIN") {
             return PathBuf::from(path);
         }
-        // A test program lies in TARGET/PROFILE/deps; the binary of the same profile belongs two folders up.
+        // A test program is below TARGET/PROFILE, which has Cargo's lock file and the binary of the same profile.
         let program = std::env::current_exe().expect("the test program has a path");
-        let profile_dir = program.ancestors().nth(2).expect("a test program lies in TARGET/PROFILE/deps");
+        let profile_dir = program.ancestors().find(|dir| dir.join(".cargo-lock").exists());
+        let profile_dir = profile_dir.expect("a test program is below TARGET/PROFILE");
         let profile = match profile_dir.file_name().and_then(|name| name.to_str()) {
             Some("debug") | None => "dev",
             Some(other) => other,

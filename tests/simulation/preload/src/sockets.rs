@@ -121,12 +121,12 @@ unsafe extern "C" fn recv(fd: i32, bytes: *mut u8, len: usize, flags: i32) -> i6
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn send(fd: i32, bytes: *const u8, len: usize, _flags: i32) -> i64 {
-    write(fd, bytes, len)
+    write(fd, bytes.cast(), len) as i64
 }
 
 #[unsafe(no_mangle)]
-unsafe extern "C" fn write(fd: i32, bytes: *const u8, len: usize) -> i64 {
-    to_c(write_bytes(fd, slice::from_raw_parts(bytes, len)))
+unsafe extern "C" fn write(fd: i32, bytes: *const libc::c_void, len: usize) -> isize {
+    to_c(write_bytes(fd, slice::from_raw_parts(bytes.cast(), len))) as isize
 }
 
 #[unsafe(no_mangle)]

@@ -113,6 +113,6 @@ fn near_limit(facts: &Facts, group: &str, partitions: &[PartitionLag]) -> Option
         ))
         .with_consequence("Retention will delete records that the group has not read.")
         .with_fix("Start or add consumers, and extend the retention until the group has caught up.")
-        .with_optional_command(Some(command).filter(|_| !facts.is_mirrored(topic)));
+        .with_optional_command((!facts.is_mirrored(topic)).then_some(command));
     Some(finding)
 }

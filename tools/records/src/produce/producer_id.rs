@@ -17,9 +17,11 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// An id and its epoch.
 pub(super) type ProducerId = (i64, i16);
 
+type Requested = Shared<BoxFuture<'static, Result<ProducerId, ClientError>>>;
+
 /// The latest id, or the request for it.
 #[derive(Default)]
-pub(super) struct LatestId(Mutex<Option<Shared<BoxFuture<'static, Result<ProducerId, ClientError>>>>>);
+pub(super) struct LatestId(Mutex<Option<Requested>>);
 
 impl LatestId {
     /// An id that is later than `used`, the last one of the calling partition. A request is retried until `timeout`.

@@ -147,7 +147,9 @@ fn deliver(
     match response {
         Ok(Some(response)) => {
             for partition in response.responses.into_iter().flat_map(|topic| topic.partition_responses) {
-                let _ = results.remove(&partition.index).map(|result| result.send(Ok(partition)));
+                if let Some(result) = results.remove(&partition.index) {
+                    let _ = result.send(Ok(partition));
+                }
             }
         }
         Ok(None) => results.into_values().for_each(|result| drop(result.send(Ok(PartitionProduceResponse::default())))),
