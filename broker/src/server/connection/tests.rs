@@ -131,7 +131,7 @@ fn lifetime_with_slow_steps(steps: usize) -> Duration {
             run(Stream::Plain(stream), info, Arc::default(), broker.broker().clone(), begun + limits::LOGIN_TOTAL);
         let sending = async {
             // The paused clock jumps to the next timer whenever the runtime is idle, so the timers are close together.
-            for tick in 1..=u32::MAX {
+            for tick in 1..=usize::MAX {
                 sleep(Duration::from_millis(100)).await;
                 if tick % 60 == 0 && tick / 60 <= steps {
                     let _ = client.write_all(API_VERSIONS).await;
