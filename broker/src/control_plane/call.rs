@@ -42,6 +42,9 @@ pub(crate) enum ChannelError {
 
 /// A request that only the active controller takes, and whose answer says if it went to the wrong node.
 pub(crate) trait ControllerRequest: Request + Send + Sync {
+    /// The version that is sent. The controller of the previous release must serve it too.
+    const VERSION: i16 = <Self as Message>::VERSIONS.max;
+
     /// The answer's error code: after NOT_CONTROLLER the next controller is asked for all of it.
     fn error_code(response: &Self::Response) -> i16;
 
@@ -69,7 +72,6 @@ top_level_error!(
     AlterMirrorRequest,
     AlterPartitionReassignmentsRequest,
     AlterPartitionRequest,
-    BrokerHeartbeatRequest,
     BrokerRegistrationRequest,
     CreateDelegationTokenRequest,
     DescribeQuorumRequest,
@@ -82,6 +84,14 @@ top_level_error!(
     UnregisterControllerRequest,
     UpdateFeaturesRequest
 );
+
+impl ControllerRequest for BrokerHeartbeatRequest {
+    const VERSION: i16 = 1;
+
+    fn error_code(response: &Self::Response) -> i16 {
+        response.error_code
+    }
+}
 
 macro_rules! error_of_each {
     ($($request:ty: $each:ident),*) => {
@@ -185,7 +195,7 @@ async fn attempt<R: ControllerRequest>(
     request: &R,
     left: Duration,
 ) -> Result<Attempt<R::Response>, ChannelError> {
-    let version = <R as Message>::VERSIONS.max;
+    let version = R::VERSION;
     let answer = match controller {
         Active::Unknown => return Ok(Attempt::Again("the active controller is unknown".to_owned())),
         Active::Here => call_here(broker, request, version).await.map_err(ChannelError::Here)?,
