@@ -132,11 +132,7 @@ impl Codec {
                 encoder.write_all(data).map_err(|e| failed(&e))?;
                 encoder.finish().1.map_err(|e| failed(&e))?;
             }
-            Codec::Lz4 => {
-                let mut encoder = FrameEncoder::with_frame_info(lz4_frame(), out);
-                encoder.write_all(data).map_err(|e| failed(&e))?;
-                encoder.finish().map_err(|e| failed(&e))?;
-            }
+            Codec::Lz4 => write_lz4_frame(out, |encoder| encoder.write_all(data)).map_err(|e| failed(&e))?,
             Codec::Zstd => {
                 let range = zstd::compression_level_range();
                 let level = level.unwrap_or(ZSTD_LEVEL).clamp(*range.start(), *range.end());
@@ -206,9 +202,17 @@ impl std::fmt::Display for Codec {
     }
 }
 
-/// Kafka's reader accepts independent blocks only.
-pub(super) fn lz4_frame() -> FrameInfo {
-    FrameInfo::new().block_mode(BlockMode::Independent).block_size(BlockSize::Max64KB)
+/// Appends a frame with what `fill` writes. Kafka's reader accepts independent blocks only, and before 0.10 no content size.
+pub(super) fn write_lz4_frame(
+    out: &mut Vec<u8>,
+    fill: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<()> {
+    let frame = FrameInfo::new().block_mode(BlockMode::Independent).block_size(BlockSize::Max64KB);
+    let mut encoder = FrameEncoder::with_frame_info(frame, out);
+    fill(&mut encoder)?;
+    // Without this, `finish` would put the size of a single block into the header.
+    encoder.flush()?;
+    encoder.finish().map(drop).map_err(io::Error::other)
 }
 
 fn snappy_compress(data: &[u8], out: &mut Vec<u8>) -> io::Result<()> {

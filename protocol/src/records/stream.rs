@@ -4,10 +4,9 @@ use std::io::{self, BufRead, BufWriter, Read, Write};
 use std::ops::Range;
 
 use flate2::write::GzEncoder;
-use lz4_flex::frame::FrameEncoder;
 
 use super::batch::{HEADER_LEN, Header};
-use super::compression::{Codec, GZIP_LEVEL, XERIAL_BLOCK, XERIAL_HEADER, ZSTD_LEVEL, lz4_frame};
+use super::compression::{Codec, GZIP_LEVEL, XERIAL_BLOCK, XERIAL_HEADER, ZSTD_LEVEL, write_lz4_frame};
 use super::decode::DecodeError;
 use super::record::RecordError;
 use super::unpack::Unpacking;
@@ -222,11 +221,7 @@ impl Codec {
                 out.extend_from_slice(&XERIAL_HEADER);
                 in_blocks(&mut SnappyWriter { encoder: snap::raw::Encoder::new(), out })
             }
-            Codec::Lz4 => {
-                let mut encoder = FrameEncoder::with_frame_info(lz4_frame(), out);
-                in_blocks(&mut encoder)?;
-                encoder.finish().map(drop).map_err(io::Error::other)
-            }
+            Codec::Lz4 => write_lz4_frame(out, in_blocks),
             Codec::Zstd => {
                 let mut encoder = zstd::stream::write::Encoder::new(out, ZSTD_LEVEL)?;
                 in_blocks(&mut encoder)?;

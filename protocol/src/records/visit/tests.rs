@@ -68,6 +68,7 @@ fn lz4(data: &[u8], mode: lz4_flex::frame::BlockMode, checksums: bool) -> Vec<u8
         lz4_flex::frame::FrameInfo::new().block_mode(mode).block_checksums(checksums).content_checksum(checksums);
     let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(frame, Vec::new());
     encoder.write_all(data).unwrap();
+    encoder.flush().unwrap(); // so that the header has no content size
     encoder.finish().unwrap()
 }
 

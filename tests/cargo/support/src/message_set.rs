@@ -46,6 +46,7 @@ impl Message {
                 let info = lz4_flex::frame::FrameInfo::new().block_size(lz4_flex::frame::BlockSize::Max64KB);
                 let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(info, Vec::new());
                 encoder.write_all(set).unwrap();
+                encoder.flush().unwrap(); // so that the header has no content size
                 let mut frame = encoder.finish().unwrap();
                 frame[6] = if magic == 0 { 0x1a } else { frame[6] };
                 frame

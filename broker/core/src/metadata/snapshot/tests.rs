@@ -126,8 +126,8 @@ fn the_stored_form_is_stable() {
 fn what_is_no_snapshot_is_refused_with_the_reason() {
     assert!(decode(b"").is_err());
     assert!(decode(b"\xff").is_err());
-    let later = decode(br#"{"v":9,"shape":"new"}"#).unwrap_err().to_string();
-    assert!(later.contains("version 9, this release reads up to 8: start the release"), "{later}");
+    let later = decode(br#"{"v":99,"shape":"new"}"#).unwrap_err().to_string();
+    assert!(later.contains(&format!("version 99, this release reads up to {VERSION}: start the release")), "{later}");
     let topic = r#"{"name":"t","id":"00000000-0000-0000-0000-000000000001","configs":{},"partitions":[]}"#;
     let twice = format!(
         r#"{{"v":0,"version":1,"topics":[{topic},{topic}],"brokers":{{}},"cluster_configs":{{}},"broker_configs":{{}},"group_configs":{{}},"features":{{}},"log_dirs":{{}},"next_producer_id":0}}"#
