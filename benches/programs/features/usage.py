@@ -1,8 +1,8 @@
 """What an operation costs: the counters of running servers, and of a command that runs to its end."""
 
 import os
-import select
 import subprocess
+import threading
 import time
 from collections.abc import Sequence
 from contextlib import suppress
@@ -65,10 +65,17 @@ def run_command(
     output, errors = directory / "stdout", directory / "stderr"
     with open(directory / stdin, "rb") as source, output.open("wb") as out, errors.open("wb") as err:
         process = subprocess.Popen(words, stdin=source, stdout=out, stderr=err, cwd=directory, env=env)
-    ended, deadline, peak = os.pidfd_open(process.pid), time.monotonic() + TIMEOUT_S, 0
+    ended, deadline, peak = threading.Event(), time.monotonic() + TIMEOUT_S, 0
+
+    def await_exit() -> None:
+        with suppress(ChildProcessError):
+            os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+        ended.set()
+
+    threading.Thread(target=await_exit, daemon=True).start()
     try:
         # The kernel's ru_maxrss would include the memory of this program, which the child had before its exec.
-        while not select.select([ended], [], [], 0.002)[0]:
+        while not ended.wait(0.002):
             with suppress(StopIteration, OSError):
                 peak = max(peak, memory(process.pid, "VmHWM"))
             if time.monotonic() > deadline:
@@ -78,7 +85,6 @@ def run_command(
         _, status, resources = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
     finally:
-        os.close(ended)
         process.kill()
         process.wait()
     sample.client_cpu += resources.ru_utime + resources.ru_stime

@@ -18,23 +18,12 @@ const REMOVED: [&str; 5] = [
     " partition_max_bytes: 0,",
 ];
 
-/// The fields that are newer than the crate, with their defaults.
-const ADDED: [&str; 11] = [
-    " cluster_id: None, node_id: -1,",
-    " ack_when_committed: true,",
-    " error_message: None,",
-    " is_cordoned: false,",
-    " transaction_version: 0,",
-    " topic_id: 00000000-0000-0000-0000-000000000000,",
-    " share_acquire_mode: 0,",
-    " is_renew_ack: false,",
-    " acquisition_lock_timeout_ms: 0,",
-    " delivery_complete_count: -1,",
-    " lag: -1,",
-];
-
 fn shown(message: &impl Debug) -> String {
-    REMOVED.iter().chain(&ADDED).fold(format!("{message:?}"), |text, field| text.replace(field, ""))
+    REMOVED
+        .iter()
+        .fold(format!("{message:?}").replace("generation_id_or_member_epoch", "generation_id"), |text, field| {
+            text.replace(field, "")
+        })
 }
 
 fn compare<Ours, Theirs>()

@@ -46,7 +46,7 @@ fn records_add_up_to_topics_with_partitions_and_configs() {
 
 #[test]
 fn what_is_removed_takes_nothing_along_whose_name_begins_like_it() {
-    let user = |name: &str| json!({"name": name, "mechanism": 1});
+    let user = |name: &str| json!({"name": name, "mechanism": 1, "salt": "", "storedKey": "", "serverKey": "", "iterations": 4096});
     let acl = |id: &str| json!({"id": id, "principal": "User:al"});
     let now = image(&[
         ("UserScramCredentialRecord", user("al")),
