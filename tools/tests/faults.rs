@@ -631,6 +631,23 @@ fn binary_headers_survive_both_ways() {
 }
 
 #[test]
+fn a_reassignment_that_ends_during_the_status_leaves_no_partition_under_replicated() {
+    let topic = Topic::new("just-reassigned", 1);
+    let (real, has_ended) = (topic.real(), Arc::new(AtomicBool::new(false)));
+    let add_replica = move |_, asked: &mut Asked<'_>| {
+        let is_for_all = asked.api == ApiKey::Metadata && asked.request::<MetadataRequest>().topics.is_none();
+        (is_for_all && !has_ended.swap(true, SeqCst)).then(|| {
+            asked.forward_changed::<MetadataRequest>(real, |metadata| {
+                metadata.topics[0].partitions[0].replica_nodes.push(BrokerId(2));
+            })
+        })
+    };
+    let nodes = topic.behind(1, |_| 1, add_replica);
+    let outcome = topic.ask(&nodes[0], &["cluster", "status", "--json"]);
+    assert!(outcome.out.contains("\"under_replicated\": 0"), "{}{}", outcome.out, outcome.err);
+}
+
+#[test]
 fn who_may_see_no_topic_is_not_told_that_no_transaction_hangs() {
     let topic = Topic::new("hidden", 1);
     let real = topic.real();

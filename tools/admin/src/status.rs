@@ -168,7 +168,7 @@ pub async fn status_after_election(client: &Client) -> Result<Status, ClientErro
 pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(Status, Topics), ClientError> {
     let client = survey.client;
     let members = members::members(client).await?;
-    let topics = client.topics().await?;
+    let mut topics = client.topics().await?;
     let active = members.active();
     let silent = liveness::silent(client, &active).await;
     silent.iter().for_each(|(id, error)| survey.skip(*id, error.clone()));
@@ -184,6 +184,14 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
         nodes::describe(survey, &active, false),
         settings::of_topics(survey, &troubled, &[MIN_ISR]),
     );
+    // A reassignment that has ended since the topics were read is no longer listed, so its new replica would seem out of sync.
+    if !status.troubled.is_empty()
+        && silent.is_empty()
+        && let Ok(later) = client.topics().await
+    {
+        take_recovered(&mut topics, &later);
+        status = count(&members, &topics);
+    }
     let mut adding = Adding::default();
     match controller {
         Ok((quorum, found, overview)) => {
@@ -222,6 +230,18 @@ pub(crate) async fn gather(survey: &Survey<'_>, patience: Duration) -> Result<(S
     }
     status.unknown = status.controller_unknown().into_iter().chain(survey.take_unknown()).collect();
     Ok((status, topics))
+}
+
+/// Replaces the troubled partitions that are healthy in a later reading.
+fn take_recovered(topics: &mut Topics, later: &Topics) {
+    for (name, topic) in topics {
+        for (index, partition) in topic.partitions.iter_mut().filter(|(_, it)| is_troubled(it)) {
+            let now = later.get(name).and_then(|topic| topic.partitions.get(index));
+            if let Some(recovered) = now.filter(|it| !is_troubled(it)) {
+                partition.clone_from(recovered);
+            }
+        }
+    }
 }
 
 /// Adds the awaited brokers, and counts a partition whose leader's log is offline as one without a leader.
