@@ -101,6 +101,10 @@ class Stage:
             "SCHEMA_REGISTRY_URL": self.registry_url,
         }
 
+    def broker_pids(self) -> list[int]:
+        """The brokers whose work counts."""
+        return [it.pid for it in (self.broker, *self.other_brokers)]
+
     def request_count(self) -> int:
         series = re.findall(rb"\njackdaw_requests_total\{[^}]*\} (\d+)", fetch(self.metrics, "GET", "/metrics"))
         return sum(map(int, series))
@@ -109,9 +113,9 @@ class Stage:
         """Keeps the aftermath of one operation out of the next one, unless it takes too long."""
         deadline = time.monotonic() + amount(1, quick=0)
         while time.monotonic() < deadline:
-            before = cpu_seconds(self.broker.pid)
+            before = sum(map(cpu_seconds, self.broker_pids()))
             time.sleep(0.01)
-            if cpu_seconds(self.broker.pid) - before < 0.001:
+            if sum(map(cpu_seconds, self.broker_pids())) - before < 0.001:
                 return
 
     @contextmanager
@@ -121,7 +125,7 @@ class Stage:
         counts = requests is None and self.system == "jackdaw" and key not in self.samples
         earlier = self.request_count() if counts else 0
         self.await_idle()
-        brokers = [Counters(it.pid, it.name == "kafka") for it in (self.broker, *self.other_brokers)]
+        brokers = [Counters(pid, self.system == "kafka") for pid in self.broker_pids()]
         console = Counters(self.console_process.pid, False) if row.startswith("console ") else None
         assert self.bystander
         self.bystander.resume()
