@@ -2,7 +2,8 @@
 //!
 //! The records of one call are an *entry*: a directory `TOPIC-PARTITION.ID-discarded` in the log directory, with segment files
 //! and a description. `entry` has the description, `keep` writes the files, `index` lists the entries, and `store` releases them.
-//! `space` has the rule by which deleted topics are evicted.
+//! `space` has the rule by which deleted topics are evicted. There may be a day's worth of those, so startup only lists their names:
+//! whatever needs them reads them first.
 //! Retention, compaction and DeleteRecords remove segments by themselves, because they are meant to erase records.
 
 mod entry;
@@ -20,7 +21,7 @@ use uuid::Uuid;
 
 use crate::disk::{DataFile, Disk, What};
 use crate::error::StorageError;
-use crate::names::set_aside_name;
+use crate::names::{set_aside_name, soft_deleted_name};
 use crate::segment::Segment;
 
 pub use entry::{DESCRIPTION, DISCARDED, Entry, Reason, STRAY, Severity};
@@ -93,7 +94,11 @@ pub(crate) fn discard<T>(
     }
     let detached = Store::default();
     let (store, disk) = (store.unwrap_or(&detached), request.disk);
-    let name = set_aside_name(request.topic, request.partition, if is_stray { STRAY } else { DISCARDED });
+    let name = match request.reason {
+        Reason::SoftDeleted => soft_deleted_name(request.topic, request.partition),
+        Reason::Stray => set_aside_name(request.topic, request.partition, STRAY),
+        _ => set_aside_name(request.topic, request.partition, DISCARDED),
+    };
     let (path, mut entry) = (disk.root().join(&name), request.entry());
     let mut failure = match &records {
         Records::Files(parts) => keep::files(disk, store, parts, &mut entry, &path)?,

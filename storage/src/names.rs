@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use uuid::Uuid;
 use uuid::fmt::Simple;
 
+use crate::discard::DISCARDED;
+
 /// Longest name of a file on Linux.
 pub(crate) const NAME_MAX: usize = 255;
 /// The files that a segment may have.
@@ -38,7 +40,22 @@ pub(crate) fn set_aside_name(topic: &str, partition: i32, fate: &str) -> String 
     format!("{}.{}-{fate}", set_aside_stem(topic, partition, fate), Uuid::new_v4().simple())
 }
 
-/// The part of such a name before its id. A long topic is shortened.
+/// Begins the id in the name of a soft-deleted log, so that startup can skip it without reading a file. Earlier releases have random
+/// ids for those too.
+const SOFT_DELETED_ID: &str = "00000000";
+
+/// A [`set_aside_name`] that [`is_soft_deleted_name`] recognizes.
+pub(crate) fn soft_deleted_name(topic: &str, partition: i32) -> String {
+    let (stem, id) = (set_aside_stem(topic, partition, DISCARDED), Uuid::new_v4().simple().to_string());
+    format!("{stem}.{SOFT_DELETED_ID}{}-{DISCARDED}", &id[SOFT_DELETED_ID.len()..])
+}
+
+pub(crate) fn is_soft_deleted_name(name: &str) -> bool {
+    let id = name.strip_suffix(DISCARDED).and_then(|rest| rest.rsplit_once('.'));
+    id.is_some_and(|(_, id)| id.starts_with(SOFT_DELETED_ID))
+}
+
+/// The part of a [`set_aside_name`] before its id. A long topic is shortened.
 fn set_aside_stem(topic: &str, partition: i32, fate: &str) -> String {
     let suffix = format!("-{partition}");
     let topic_len = NAME_MAX - suffix.len() - ".-".len() - Simple::LENGTH - fate.len();

@@ -49,7 +49,8 @@ impl Handler for DescribeLogDirsRequest {
             let timed_out = || result(handle.dir().path()).with_error_code(ResponseError::RequestTimedOut.code());
             let result =
                 handle.queue().try_wait(|| describe(dir, wanted.as_ref(), &mut facts, ctx)).unwrap_or_else(timed_out);
-            result.with_field(fields::DELETED_TOPIC_BYTES, wants_deleted.then(|| handle.dir().deleted_topic_bytes()))
+            let has_deleted = wants_deleted && !handle.dir().has_unread_deleted_topics();
+            result.with_field(fields::DELETED_TOPIC_BYTES, has_deleted.then(|| handle.dir().deleted_topic_bytes()))
         };
         let mut results = match ResponseLimit::new(ctx).collect(opened.map(describe)) {
             Ok(results) => results,

@@ -7,10 +7,12 @@ pub(super) mod health;
 mod space;
 
 use std::sync::Arc;
+use std::thread::{Builder, JoinHandle};
 
 use jackdaw_balancer::disks::Space;
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_storage::LogDir;
+use parking_lot::Mutex;
 
 use super::bulk_io::{BulkIo, Device};
 use super::disk_queue::DiskQueue;
@@ -28,10 +30,12 @@ pub struct DirHandle {
     pub(crate) bulk_io: Arc<BulkIo>,
     pub(crate) health: Arc<DirHealth>,
     space: DirSpace,
+    /// The thread that reads the entries of deleted topics, if there were any at startup.
+    reader: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl DirHandle {
-    /// Starts the directory's first sync thread.
+    /// Starts the directory's first sync thread, and what remains of its startup.
     pub(crate) fn start(
         dir: Arc<LogDir>,
         device: Arc<Device>,
@@ -44,12 +48,18 @@ impl DirHandle {
         dir.set_pacer(bulk_io.clone());
         let health = Arc::new(DirHealth::new(dir.clone(), queue.clone(), bulk_io.clone()));
         let flusher = Flusher::start(dir.clone(), clock, (health.clone(), bulk_io.clone()), supervisor)?;
-        Ok(Arc::new(DirHandle { dir, queue, flusher, bulk_io, health, space: DirSpace::default() }))
+        let unread = dir.has_unread_deleted_topics().then(|| dir.clone());
+        let read =
+            |dir: Arc<LogDir>| Builder::new().name("deleted-topics".into()).spawn(move || dir.read_deleted_topics());
+        let reader = Mutex::new(unread.map(read).transpose()?);
+        Ok(Arc::new(DirHandle { dir, queue, flusher, bulk_io, health, space: DirSpace::default(), reader }))
     }
 
     /// Completes the syncs that were requested so far, then stops and joins the threads.
     pub fn stop(&self) {
         self.flusher.stop();
+        // The panic hook has reported any panic.
+        let _ = self.reader.lock().take().map(JoinHandle::join);
     }
 
     /// The directory's logs and files.

@@ -34,7 +34,7 @@ impl DeletedCopy {
         dirs[dir].dir().first_discarded_timestamp(&kept)
     }
 
-    /// The disk space that the partition takes on this broker. Never waits for a disk.
+    /// The disk space that the partition takes on this broker. Blocks.
     pub(crate) fn disk_bytes(dirs: &[Arc<DirHandle>], id: PartitionId) -> u64 {
         entry(dirs, id).map_or(0, |(_, kept)| kept.disk_bytes())
     }
@@ -77,7 +77,8 @@ pub(super) fn may_return(image: &Image, node: i32, id: PartitionId) -> bool {
     }
 }
 
-/// The log that a replica of an undeleted topic brings back, with its directory. Never waits for a disk.
+/// The log that a replica of an undeleted topic brings back, with its directory. Just after startup, this may wait until the
+/// entries of the deleted topics are read, because an empty log must not take the place of one.
 pub(super) fn undeleted_log(
     dirs: &[Arc<DirHandle>],
     image: &Image,

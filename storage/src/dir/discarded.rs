@@ -22,6 +22,17 @@ impl LogDir {
         self.shared.detach(logs, reason)
     }
 
+    /// Reads the entries of deleted topics, which [`LogDir::open`] has skipped. Until then, the lists and sizes here omit them.
+    /// Whatever restores or evicts an entry calls this itself.
+    pub fn read_deleted_topics(&self) {
+        self.shared.discarded.read_deleted_topics(&self.shared.disk);
+    }
+
+    /// Whether [`LogDir::read_deleted_topics`] has work left.
+    pub fn has_unread_deleted_topics(&self) -> bool {
+        self.shared.discarded.has_unread()
+    }
+
     /// The entries of discarded records, except the logs of [topics that can be undeleted](LogDir::hold_soft_deleted). Never
     /// waits for the disk.
     pub fn discarded(&self) -> Vec<Arc<Kept>> {

@@ -29,9 +29,9 @@ pub(super) struct LogToRestore {
 }
 
 impl LogDir {
-    /// The soft-deleted log of a partition. Never waits for the disk.
+    /// The soft-deleted log of a partition. Waits for the disk only until [`LogDir::read_deleted_topics`] is done.
     pub fn soft_deleted(&self, topic_id: Uuid, partition: i32) -> Option<Arc<Kept>> {
-        self.shared.discarded.soft_deleted(topic_id, partition)
+        self.shared.discarded.soft_deleted(&self.shared.disk, topic_id, partition)
     }
 
     /// Like [`LogDir::take_back`] for soft-deleted logs, which are not marked as suspect. Fails if any of them has changed, for

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use uuid::Uuid;
@@ -15,7 +15,7 @@ use super::keep::{FULL, describe, log_bytes};
 use super::space::{self, Footprint};
 use crate::disk::{Disk, unless_full};
 use crate::error::StorageError;
-use crate::names::temporary_name;
+use crate::names::{is_soft_deleted_name, temporary_name};
 
 /// Bounds the memory and the inodes that small entries take. Those of deleted topics have [their own rule](space).
 const MAX_ENTRIES: usize = 10_000;
@@ -47,6 +47,9 @@ impl Default for Limits {
 pub(crate) struct Store {
     /// Never locked across IO.
     index: Mutex<Index>,
+    /// The names of the soft-deleted logs that are not in the index yet. Locked while they are read.
+    unread: Mutex<Vec<String>>,
+    has_unread: AtomicBool,
     /// Held while the files of listed entries change.
     changing: Mutex<()>,
     limits: Mutex<Limits>,
@@ -117,27 +120,48 @@ fn value(kept: &Kept) -> (Severity, bool, Reverse<u64>, i64) {
 }
 
 impl Store {
-    /// Lists the entries on the disk. One that cannot be read is reported and left alone.
+    /// Lists the entries on the disk, except the logs of deleted topics, which [`Store::read_deleted_topics`] adds.
     pub(crate) fn load(&self, disk: &Disk) -> Result<(), StorageError> {
-        for name in disk.directories()? {
-            let Some((_, kind @ (DISCARDED | STRAY))) = name.rsplit_once('-') else { continue };
-            let path = disk.root().join(&name);
-            let read = || match disk.read_file(&path.join(DESCRIPTION)).map_err(|error| error.to_string())? {
-                Some(bytes) => measure(disk, &name, Entry::decode(&bytes)?).map_err(|error| error.to_string()),
-                None => Err(format!("{DESCRIPTION} is missing")),
-            };
-            match read() {
-                // A stray stays one, even if an interrupted removal has described it otherwise.
-                Ok(kept) if kind == STRAY && kept.entry.reason != Reason::Stray => {}
-                Ok(kept) => self.put(kept),
-                Err(_) if kind == STRAY => {}
-                Err(error) => tracing::warn!(
-                    path = %path.display(), error,
-                    "cannot read an entry of discarded records, so it does not expire; delete it if it is not needed"
-                ),
-            }
-        }
+        let (unread, others): (Vec<_>, _) = disk.directories()?.into_iter().partition(|it| is_soft_deleted_name(it));
+        self.has_unread.store(!unread.is_empty(), Ordering::Release);
+        *self.unread.lock() = unread;
+        others.iter().for_each(|name| self.read(disk, name));
         Ok(())
+    }
+
+    /// Lists the entries that [`Store::load`] has left out, or waits for the thread that does.
+    pub(crate) fn read_deleted_topics(&self, disk: &Disk) {
+        if self.has_unread() {
+            let mut unread = self.unread.lock();
+            unread.iter().for_each(|name| self.read(disk, name));
+            *unread = Vec::new();
+            self.has_unread.store(false, Ordering::Release);
+        }
+    }
+
+    /// Whether [`Store::read_deleted_topics`] would wait for the disk.
+    pub(crate) fn has_unread(&self) -> bool {
+        self.has_unread.load(Ordering::Acquire)
+    }
+
+    /// Lists a directory if it is an entry. One that cannot be read is reported and left alone.
+    fn read(&self, disk: &Disk, name: &str) {
+        let Some((_, kind @ (DISCARDED | STRAY))) = name.rsplit_once('-') else { return };
+        let path = disk.root().join(name);
+        let read = || match disk.read_file(&path.join(DESCRIPTION)).map_err(|error| error.to_string())? {
+            Some(bytes) => measure(disk, name, Entry::decode(&bytes)?).map_err(|error| error.to_string()),
+            None => Err(format!("{DESCRIPTION} is missing")),
+        };
+        match read() {
+            // A stray stays one, even if an interrupted removal has described it otherwise.
+            Ok(kept) if kind == STRAY && kept.entry.reason != Reason::Stray => {}
+            Ok(kept) => self.put(kept),
+            Err(_) if kind == STRAY => {}
+            Err(error) => tracing::warn!(
+                path = %path.display(), error,
+                "cannot read an entry of discarded records, so it does not expire; delete it if it is not needed"
+            ),
+        }
     }
 
     /// Without the held entries.
@@ -170,7 +194,8 @@ impl Store {
     }
 
     /// The soft-deleted log of a partition. Of several, that of the last deletion.
-    pub(crate) fn soft_deleted(&self, topic_id: Uuid, partition: i32) -> Option<Arc<Kept>> {
+    pub(crate) fn soft_deleted(&self, disk: &Disk, topic_id: Uuid, partition: i32) -> Option<Arc<Kept>> {
+        self.read_deleted_topics(disk);
         let index = self.index.lock();
         let own = index.soft_deleted(topic_id, partition).take_while(|kept| kept.entry.partition == partition);
         own.max_by_key(|kept| kept.entry.time_ms).cloned()
@@ -240,6 +265,7 @@ impl Store {
         }
         let missing = bytes.saturating_mul(2).saturating_sub(usable);
         if missing > 0 {
+            self.read_deleted_topics(disk);
             let _changing = self.changing.lock();
             let mut victims = self.by_value();
             victims.retain(|kept| kept.entry.severity < severity);
@@ -266,6 +292,7 @@ impl Store {
     /// Removes the entries that have expired or were deleted by hand, and evicts what exceeds the budget. The broker decides when
     /// strays and soft-deleted logs expire.
     pub(crate) fn expire(&self, disk: &Disk, now_ms: i64) -> Result<(), StorageError> {
+        self.read_deleted_topics(disk);
         let _changing = self.changing.lock();
         let (mut entries, retention_ms) = (self.list(), self.limits.lock().retention_ms);
         for stray in entries.iter().filter(|kept| kept.entry.reason == Reason::Stray) {
@@ -349,6 +376,7 @@ impl Store {
     /// Evicts entries from a full disk until it has space again: the deleted topics, which may be what has filled it, and then one
     /// severity at a time. Returns whether it has space.
     pub(crate) fn release(&self, disk: &Disk) -> bool {
+        self.read_deleted_topics(disk);
         let _changing = self.changing.lock();
         let frees_enough = |is_victim: &dyn Fn(&Kept) -> bool| {
             let mut victims = self.by_value();

@@ -39,7 +39,9 @@ pub(crate) fn fast_temp() -> tempfile::TempDir {
 pub(crate) fn open_with(path: &Path, config: &LogConfig, change: impl FnOnce(&mut LogDirOptions)) -> LogDir {
     let mut options = LogDirOptions::new(1);
     change(&mut options);
-    LogDir::open(path, options, &|_| config.clone(), &|_| {}).unwrap()
+    let dir = LogDir::open(path, options, &|_| config.clone(), &|_| {}).unwrap();
+    dir.read_deleted_topics();
+    dir
 }
 
 pub(crate) fn open(path: &Path, config: &LogConfig) -> LogDir {

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use jackdaw_storage::discard::{Limits, Reason, Undeleted};
-use jackdaw_storage::{LogDir, Operation};
+use jackdaw_storage::discard::{DESCRIPTION, Limits, Reason, Undeleted};
+use jackdaw_storage::{FileSystem, LogDir, LogDirOptions, Operation};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use uuid::Uuid;
@@ -66,6 +66,30 @@ fn deleted_log_returns_whole_despite_a_power_failure_at_any_step() {
             return assert_intact(&dir, &expected);
         }
     }
+}
+
+/// Counts the reads of entries' descriptions.
+#[derive(Default)]
+struct DescriptionReads(AtomicUsize);
+
+impl FileSystem for DescriptionReads {
+    fn read_file(&self, path: &Path) -> std::io::Result<Vec<u8>> {
+        self.0.fetch_add(usize::from(path.ends_with(DESCRIPTION)), Ordering::Relaxed);
+        std::fs::read(path)
+    }
+}
+
+#[test]
+fn startup_reads_no_deleted_log_and_an_undeletion_still_finds_it() {
+    let temp = fast_temp();
+    let expected = leave_log(temp.path());
+    assert!(delete(&open(temp.path(), &tiny())));
+    let reads = Arc::new(DescriptionReads::default());
+    let options = LogDirOptions { faults: Some(reads.clone()), ..LogDirOptions::new(1) };
+    let dir = LogDir::open(temp.path(), options, &|_| tiny(), &|_| {}).unwrap();
+    assert_eq!(reads.0.load(Ordering::Relaxed), 0);
+    assert!(undelete(&dir), "[DATA_LOSS]");
+    assert_intact(&dir, &expected);
 }
 
 #[test]

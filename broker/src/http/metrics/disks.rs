@@ -111,7 +111,9 @@ fn collect_discarded(scrape: &mut Scrape, broker: &Broker) {
     let dirs = || broker.dir_handles().iter().map(|handle| handle.dir());
     let rows: Vec<_> = dirs().map(|dir| (labels(dir.path()), dir.discarded())).collect();
     let help = "Size of the discarded records that the log directory keeps, without stray partitions";
-    let sizes = dirs().map(|dir| (labels(dir.path()), dir.discarded_bytes(|kept| kept.entry.reason != Reason::Stray)));
+    let measured = dirs().filter(|dir| !dir.has_unread_deleted_topics());
+    let sizes =
+        measured.map(|dir| (labels(dir.path()), dir.discarded_bytes(|kept| kept.entry.reason != Reason::Stray)));
     scrape.gauge_rows("jackdaw_discarded_bytes", help, &Vec::from_iter(sizes), |bytes| *bytes);
     scrape.gauge_rows("jackdaw_stray_bytes", "Size of the stray partitions in the log directory", &rows, |entries| {
         entries.iter().filter(|kept| kept.entry.reason == Reason::Stray).map(|kept| kept.bytes).sum::<u64>()
