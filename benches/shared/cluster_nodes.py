@@ -150,7 +150,7 @@ class Cluster:
     def bootstrap(self) -> str:
         return ",".join(f"127.0.0.1:{self.port + node - 1}" for node in IDS)
 
-    def address(self, node):
+    def address(self, node: int) -> str:
         return f"127.0.0.1:{self.port + node - 1}"
 
     def metrics_port(self, node: int) -> int:
@@ -209,7 +209,7 @@ class Cluster:
                 error = failed
         raise error
 
-    def brokers(self):
+    def brokers(self) -> list[int]:
         reply = self.ask_any(METADATA, 7, metadata_body([]))
         reply.take("i")
         return [row[0] for row in reply.array(lambda: (reply.take("i"), reply.string(), reply.take("i"), reply.string()))]

@@ -277,6 +277,19 @@ def end_all() -> None:
 
 
 @contextmanager
+def server_scope() -> Iterator[None]:
+    """On exit, kills the servers that the block has started, and releases the ports that it has reserved."""
+    earlier, reserved = list(SERVERS), len(RESERVATIONS)
+    try:
+        yield
+    finally:
+        for server in [it for it in reversed(SERVERS) if it not in earlier]:
+            server.stop(signal.SIGKILL)
+        while len(RESERVATIONS) > reserved:
+            RESERVATIONS.pop().close()
+
+
+@contextmanager
 def run_directory(parent: Path | str | None = None, keep: bool = False) -> Iterator[Path]:
     """A temporary directory for one run. On exit, also by SIGTERM, all servers stop and the directory is removed."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated by SIGTERM"))
