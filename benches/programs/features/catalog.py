@@ -16,7 +16,14 @@ REASONS = {
     ],
     "only Jackdaw's commands send it, so its cost is part of their rows": [
         *("api DescribeClients", "api DescribeNode", "api AlterMirror", "api DescribeMirrors"),
-        *("api DescribeDeletedTopics", "api AlterDeletedTopic"),
+        *("api DescribeDeletedTopics", "api AlterDeletedTopic", "api DescribeTiering"),
+    ],
+    "the broker rejects every such request, because it needs a Java plugin": [
+        "api StreamsGroupTopologyDescriptionUpdate"
+    ],
+    "it has work only after an upgrade from version 0.1.0": ["task suspended-replicas"],
+    "it runs only if a leader change coincides with a write to the disk, which no client can arrange": [
+        "task role-retries"
     ],
     "the same program as `serve`": ["command kafka-server-start"],
     "it serves requests, so its cost is part of their rows": [
