@@ -1,30 +1,23 @@
 """The timers of the coordinators. Sessions and transactions get timeouts that end together, within a row's window."""
 
-import time
 from collections.abc import Callable
 
 from api_groups import MEMBER_ID_REQUIRED
 from api_reads import entries, indexes
 from dataset import SMALL
-from side_stages import series, side_stage, task_rows
+from side_stages import series, side_stage, task_rows, time_out_together
 from stage import Stage, Step, expect, wait_until
 
 SESSIONS = "task group-coordinator: the sessions of many groups time out"
 TRANSACTIONS = "task transaction-coordinator: many transactions time out"
 PRUNING = "task share-coordinator: pruning after the offsets of all partitions are deleted"
-WINDOW_S, PREPARATION_S_EACH = 1, 0.01
 SETTINGS = ["group.min.session.timeout.ms=1", "share.coordinator.state.topic.prune.interval.ms=1000"]
 
 
 def expiry(stage: Stage, row: str, begin: Callable[[str, int], object], count_active: Callable[[], int]) -> None:
-    """`begin` takes a name and a timeout in milliseconds."""
-    names = stage.data.names("expiring", stage.data.sizes.groups)
-    deadline = time.monotonic() + WINDOW_S + PREPARATION_S_EACH * len(names)
-    for name in names:
-        begin(name, max(1, int((deadline - time.monotonic()) * 1000)))
-    time.sleep(max(0, deadline - WINDOW_S / 2 - time.monotonic()))
-    expect(count_active() == len(names), "no timeout before the row begins")
-    with task_rows(stage, row, window_s=WINDOW_S):
+    time_out_together(stage, begin)
+    expect(count_active() == stage.data.sizes.groups, "no timeout before the row begins")
+    with task_rows(stage, row, window_s=1):
         wait_until(lambda: count_active() == 0, "all timeouts", pause_s=0.25)
 
 

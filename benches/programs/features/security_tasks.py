@@ -10,7 +10,7 @@ from contextlib import closing
 from pathlib import Path
 
 from messages import Connection
-from side_stages import side_stage, task_rows
+from side_stages import MARGIN_S, side_stage, task_rows, time_out_together
 from stage import PASSWORD, Stage, Step, expect
 
 CERTIFICATES = "task certificates: a new keystore"
@@ -68,21 +68,18 @@ def renew_files(stage: Stage, keystore: Path, keys: Path) -> None:
 
 
 def expire_tokens(stage: Stage) -> None:
-    connection, count = authenticate(stage, "PLAIN", f"\0admin\0{PASSWORD}"), stage.data.sizes.groups
-    deadline, owner = (
-        time.monotonic() + 0.5 + 0.01 * count,
-        {"owner_principal_type": None, "owner_principal_name": None},
-    )
+    connection, tokens = authenticate(stage, "PLAIN", f"\0admin\0{PASSWORD}"), []
+
+    def create(_: str, lifetime_ms: int) -> None:
+        request = {"owner_principal_type": None, "owner_principal_name": None, "max_lifetime_ms": lifetime_ms}
+        tokens.append(connection.call("CreateDelegationToken", request).hmac)
+
     with closing(connection.socket):
-        for _ in range(count):
-            lifetime_ms = int((deadline - time.monotonic()) * 1000)
-            expect(lifetime_ms > 0, "no expiry before the row begins")
-            token = connection.call("CreateDelegationToken", {**owner, "max_lifetime_ms": lifetime_ms})
-        time.sleep(max(0, deadline - 0.25 - time.monotonic()))
-        with task_rows(stage, TOKENS, window_s=WINDOW_S):
+        time_out_together(stage, create)
+        with task_rows(stage, TOKENS, window_s=WINDOW_S + MARGIN_S):
             pass
         # A token that has expired, but still exists, has another error code.
-        renewal = connection.call("RenewDelegationToken", {"hmac": token.hmac}, [TOKEN_NOT_FOUND])
+        renewal = connection.call("RenewDelegationToken", {"hmac": tokens[-1]}, [TOKEN_NOT_FOUND])
     expect(renewal.error_code == TOKEN_NOT_FOUND, "a removed token")
 
 

@@ -1,10 +1,10 @@
-"""Stages for the steps that need their own brokers. They have a tenth of the data, and report to the main stage."""
+"""Stages for the steps that need their own brokers. They have a twentieth of the data, and report to the main stage."""
 
 import re
 import shutil
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -14,7 +14,9 @@ from launcher import server_scope
 from stage import Stage, fetch
 from usage import Sample
 
-SHARE = 0.1
+SHARE = 0.05
+# The time between the end of a preparation and the timeouts that it has set.
+MARGIN_S = 0.4
 
 
 @contextmanager
@@ -44,6 +46,20 @@ def task_rows(stage: Stage, *rows: str, window_s: float = 0) -> Iterator[None]:
     stage.count_as_growing(rows[0])
     for row in rows[1:]:
         stage.samples.setdefault((row, stage.system), []).append(replace(sample))
+
+
+def time_out_together(stage: Stage, begin: Callable[[str, int], object]) -> None:
+    """Calls `begin` with as many names as there are groups, and timeouts in ms that end shortly after this returns."""
+    seconds_each = 0.01
+    while True:
+        names = stage.data.names("expiring", stage.data.sizes.groups)
+        deadline = time.monotonic() + 2 * MARGIN_S + seconds_each * len(names)
+        while names and (left := deadline - time.monotonic()) > MARGIN_S:
+            begin(names.pop(), int(left * 1000))
+        if not names:
+            time.sleep(max(0, deadline - MARGIN_S - time.monotonic()))
+            return
+        seconds_each *= 3  # The machine is busy. Those that have begun time out before the next attempt ends.
 
 
 def growing_command(stage: Stage, row: str, line: str) -> str:
