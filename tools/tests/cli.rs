@@ -15,6 +15,7 @@ mod log_dirs;
 mod mirror;
 mod profiles;
 mod record_tools;
+mod request_counts;
 mod retention;
 mod schemas;
 mod share_groups;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jackdaw_client::{Client, ClientError, retry_while_loading};
+use jackdaw_client::{Client, ClientError, retry_while_loading, text};
 use jackdaw_protocol::messages::ListGroupsRequest;
 use serde::Serialize;
 
@@ -24,6 +24,11 @@ pub(crate) const CONSUMER_OFFSETS: &str = "__consumer_offsets";
 /// What is unknown if groups are missing from a result.
 const ALL_GROUPS: &str = "all groups";
 const SOME_STATES: &str = "the state of some groups";
+/// The states in which a group of any type has members.
+const ACTIVE_STATES: &[&str] =
+    &["Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady"];
+/// The first version of ListGroups that filters by state (KIP-518).
+const STATES_FILTER_SINCE: i16 = 4;
 
 /// The groups that the principal may describe, by name.
 #[derive(Debug, Clone, Default, Serialize)]
@@ -80,11 +85,12 @@ impl Groups {
 /// The names, types and states of all groups. Waits for slow brokers.
 pub async fn list(client: &Client) -> Result<GroupList, ClientError> {
     let survey = Survey::patient(client);
-    Ok(GroupList { groups: listed(&survey, true).await?, unknown: survey.take_unknown() })
+    Ok(GroupList { groups: listed(&survey, true, &[]).await?, unknown: survey.take_unknown() })
 }
 
-/// If `waits`, a coordinator that is loading its groups is retried.
-async fn listed(survey: &Survey<'_>, waits: bool) -> Result<Vec<ListedGroup>, ClientError> {
+/// If `waits`, a coordinator that is loading its groups is retried. If there are `states`, a broker that can filter lists only
+/// the groups in those.
+async fn listed(survey: &Survey<'_>, waits: bool, states: &[&str]) -> Result<Vec<ListedGroup>, ClientError> {
     let (nodes, lost) = survey.client.coordinators(CONSUMER_OFFSETS).await?;
     if lost > 0 {
         let reason = format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed");
@@ -93,7 +99,11 @@ async fn listed(survey: &Survey<'_>, waits: bool) -> Result<Vec<ListedGroup>, Cl
     let mut listed = BTreeMap::new();
     // A broker lists the groups that it coordinates.
     let list = |node: i32| async move {
-        let response = survey.send(node, &ListGroupsRequest::default()).await?;
+        let mut request = ListGroupsRequest::default();
+        if survey.version::<ListGroupsRequest>(node).await? >= STATES_FILTER_SINCE {
+            request.states_filter = states.iter().copied().map(text).collect();
+        }
+        let response = survey.send(node, &request).await?;
         ClientError::check(format!("groups of broker {node}"), response.error_code, None).map(|()| response.groups)
     };
     let responses = nodes.iter().map(|&node| async move {
@@ -129,7 +139,7 @@ pub async fn describe_all(client: &Client) -> Result<Groups, ClientError> {
 }
 
 pub(crate) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
-    let groups = describe_listed(survey, &listed(survey, false).await?, true).await;
+    let groups = describe_listed(survey, &listed(survey, false, &[]).await?, true).await;
     Ok(Groups { groups, unknown: survey.take_unknown() })
 }
 
@@ -142,8 +152,7 @@ pub async fn with_lag(client: &Client, listed: &[ListedGroup]) -> BTreeMap<Strin
 /// The groups that have members, and an offset, an assignment or a subscription in this topic.
 pub async fn active_in(client: &Client, topic: &str) -> Result<GroupList, ClientError> {
     let survey = Survey::new(client);
-    let mut groups = listed(&survey, false).await?;
-    groups.retain(|group| group.state != "Empty");
+    let mut groups = listed(&survey, false, ACTIVE_STATES).await?;
     let found = find_listed(&survey, &groups).await;
     let is_active = |it: &&Found| {
         let mut subscribed = it.group.members.iter().flat_map(|member| member.subscribed_topics.iter().flatten());
@@ -155,13 +164,9 @@ pub async fn active_in(client: &Client, topic: &str) -> Result<GroupList, Client
 }
 
 async fn find_listed(survey: &Survey<'_>, listed: &[ListedGroup]) -> Vec<Found> {
-    let mut by_coordinator: BTreeMap<i32, Vec<String>> = BTreeMap::new();
-    for group in listed {
-        by_coordinator.entry(group.coordinator).or_default().push(group.group.clone());
-    }
-    let described = join_all(by_coordinator.iter().map(|(node, names)| find::find_at(survey, *node, names))).await;
+    let located: Vec<_> = listed.iter().map(|group| (group.coordinator, group.group.as_str())).collect();
     let (mut found, mut errors) = (Vec::new(), Vec::new());
-    for result in described.into_iter().flatten() {
+    for result in find::find_located(survey, &located).await {
         match result {
             Ok(group) => found.push(group),
             // It was deleted after it was listed.
@@ -206,6 +211,13 @@ pub async fn describe(client: &Client, name: &str) -> Result<GroupLag, ClientErr
     Ok(group)
 }
 
+/// The topics of the rows that [`describe`] returns, without looking up any offset in them.
+pub async fn topics_of(client: &Client, name: &str) -> Result<Vec<String>, ClientError> {
+    let found = find::find_one_at(&Survey::new(client), client.find_coordinator(name).await?, name).await?;
+    let (topics, _) = assignment::describe_topics(client, &found.topics()).await?;
+    Ok(found.owners(&topics).by_topic.into_keys().map(str::to_owned).collect())
+}
+
 /// The groups with these names, and the errors that left a group or a part of its lag unknown. Waits for coordinators,
 /// and up to `patience` for partition leaders.
 pub async fn describe_named(
@@ -215,7 +227,7 @@ pub async fn describe_named(
     with_seconds: bool,
 ) -> (Vec<GroupLag>, Vec<ClientError>) {
     let (mut found, mut errors) = (Vec::new(), Vec::new());
-    for result in join_all(names.iter().map(|name| find::find(client, name))).await {
+    for result in find::find_each(client, names).await {
         match result {
             Ok(group) => found.push(group),
             Err(error) => errors.push(error),

@@ -10,6 +10,7 @@
 //! | `health::problems(&status)` | `Vec<Problem>`, empty if the cluster is healthy |
 //! | `topics::list(&client)` | `TopicList`: all topics with record counts and sizes |
 //! | `topics::describe(&client, name)` | `TopicDetail`: one topic with its partitions |
+//! | `offsets::Bulk::request(&client, &topics, &lookups)` | the offsets of many topics, each with its own error |
 //! | `deleted_topics::list(&client)` | `DeletedTopics`, with what each lacks; `find` selects some, and `undelete` and `purge` change one |
 //! | `settings::describe(&client, Resource::Topic(name))` | `Vec<Setting>`; `Client::alter_configs` changes them |
 //! | `retention::impact(&client, scope, set, unset)` | the changes of configs that may delete records |
@@ -20,7 +21,7 @@
 //! | `groups::reset::plan(&client, &request)`, `apply(&client, &plan)` | `Plan`, and the result for each partition |
 //! | `clients::list(&client)` | `Clients`: connections with their rates, and the brokers' misuse findings |
 //! | `mirrors::describe(&client, names)` | `Mirrors`: states, problems and lag; `mirrors::change::send` changes one |
-//! | `mirrors::verify::topic(&source, &client, &request)` | a `Verified` for each partition: the first difference from the source |
+//! | `mirrors::verify::topics(&source, &client, &requests)` | a `Verified` for each partition: the first difference from the source |
 //! | `tiering::describe(&client, brokers, topics)` | `Tiering`: local and remote sizes, upload lag, and what a restore would lose |
 //! | `rates::sample(&client)`, `rates::between(&earlier, &later)` | `Sample` with each node's `NodeStats`; `Rates` |
 //! | `balancer::status(&client)` | the balancer's mode, the brokers' loads, and its moves |
@@ -59,7 +60,7 @@ pub mod liveness;
 pub mod members;
 pub mod mirrors;
 pub(crate) mod nodes;
-mod offsets;
+pub mod offsets;
 pub mod quorum;
 pub mod rates;
 pub mod records;

@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use jackdaw_client::{ClientError, Offsets, READ_UNCOMMITTED, Topic, topic_name};
+use jackdaw_client::{Client, ClientError, Offsets, READ_UNCOMMITTED, Topic, topic_name};
 use jackdaw_protocol::messages::ListOffsetsRequest;
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 
 use crate::survey::Survey;
 
 /// Topics by name.
-pub(crate) type Topics = BTreeMap<String, Topic>;
+pub type Topics = BTreeMap<String, Topic>;
 /// A topic and the index of one of its partitions.
-pub(crate) type Key = (String, i32);
+pub type Key = (String, i32);
 /// Partitions, each with a timestamp, `EARLIEST` or `LATEST`.
-pub(crate) type Lookups = BTreeSet<(Key, i64)>;
+pub type Lookups = BTreeSet<(Key, i64)>;
 
 /// The first record at or after a time. Both fields are -1 if there is none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,8 +38,36 @@ impl Listed {
     }
 }
 
+/// The offsets of many topics, for a command that waits for leaders and reports errors by topic.
+pub struct Bulk<'a> {
+    client: &'a Client,
+    found: BTreeMap<(Key, i64), Located>,
+}
+
+impl<'a> Bulk<'a> {
+    /// Tries all lookups once, in one round trip.
+    pub async fn request(client: &'a Client, topics: &Topics, lookups: &Lookups) -> Bulk<'a> {
+        Bulk { client, found: list(&Survey::new(client), topics, lookups).await.found }
+    }
+
+    /// The result of [`Client::list_offsets`], which is called only for the lookups that have not succeeded yet.
+    pub async fn in_topic(&self, name: &str, partitions: &[i32], time: i64) -> Result<BTreeMap<i32, i64>, ClientError> {
+        let (mut offsets, mut missing) = (BTreeMap::new(), Vec::new());
+        let mut lookup = ((name.to_owned(), 0), time);
+        for &index in partitions {
+            lookup.0.1 = index;
+            match self.found.get(&lookup) {
+                Some(located) => drop(offsets.insert(index, located.offset)),
+                None => missing.push((index, time)),
+            }
+        }
+        offsets.extend(self.client.list_offsets(name, &missing, READ_UNCOMMITTED).await?);
+        Ok(offsets)
+    }
+}
+
 /// The lookups of these times in every partition of the topics.
-pub(crate) fn everywhere(topics: &Topics, times: &[i64]) -> Lookups {
+pub fn everywhere(topics: &Topics, times: &[i64]) -> Lookups {
     let mut lookups = Lookups::new();
     for (name, topic) in topics {
         for &index in topic.partitions.keys() {

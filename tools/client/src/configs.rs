@@ -1,7 +1,9 @@
 //! Reads and changes the configs of topics, brokers and groups.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
+use futures_util::stream::{self, BoxStream, StreamExt};
 use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use jackdaw_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use jackdaw_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -21,6 +23,14 @@ pub const RESOURCE_GROUP: i8 = 32;
 /// The operations of IncrementalAlterConfigs.
 const OP_SET: i8 = 0;
 const OP_DELETE: i8 = 1;
+
+/// The most resources in one request of [`Client::configs_of_each`]. All configs of a topic take a few KiB.
+const RESOURCES_PER_REQUEST: usize = 200;
+/// The broker builds the next response while the caller processes one.
+const REQUESTS_IN_FLIGHT: usize = 2;
+
+/// The configs of one resource, or why they cannot be described.
+pub type Described = Result<Vec<DescribeConfigsResourceResult>, ClientError>;
 
 /// A config resource in words. The broker without a name holds the defaults of all brokers.
 pub fn resource_name(kind: i8, name: &str) -> String {
@@ -70,6 +80,11 @@ pub fn described(
     Ok(configs)
 }
 
+/// The subject of an error about the configs of a resource.
+fn subject(kind: i8, name: &str) -> String {
+    format!("configs of {}", resource_name(kind, name))
+}
+
 impl Client {
     /// The configs of a topic, all or those with `keys`.
     pub async fn topic_configs(
@@ -88,7 +103,47 @@ impl Client {
         keys: Option<&[&str]>,
     ) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
         let response = self.ask(&describe_request(kind, &[name], keys)).await?;
-        described(&format!("configs of {}", resource_name(kind, name)), response)
+        described(&subject(kind, name), response)
+    }
+
+    /// The configs of many resources that any broker can describe, in the order of the names: all, or those with `keys`.
+    pub fn configs_of_each<'a>(
+        &'a self,
+        kind: i8,
+        names: &'a [&'a str],
+        keys: Option<&'a [&'a str]>,
+        with_synonyms: bool,
+    ) -> BoxStream<'a, Described> {
+        let batches = names.chunks(RESOURCES_PER_REQUEST);
+        let batches: Vec<_> = batches.map(|names| self.configs_of_batch(kind, names, keys, with_synonyms)).collect();
+        stream::iter(batches).buffered(REQUESTS_IN_FLIGHT).flat_map(stream::iter).boxed()
+    }
+
+    async fn configs_of_batch(
+        &self,
+        kind: i8,
+        names: &[&str],
+        keys: Option<&[&str]>,
+        with_synonyms: bool,
+    ) -> Vec<Described> {
+        let request = |names: &[&str]| describe_request(kind, names, keys).with_include_synonyms(with_synonyms);
+        let mut results: HashMap<_, _> = match self.ask(&request(names)).await {
+            Ok(response) => response.results.into_iter().map(|it| (it.resource_name.to_string(), it)).collect(),
+            Err(error) => return vec![Err(error); names.len()],
+        };
+        // A full response rejects its remaining resources with one of these codes, so those are requested alone.
+        let too_large = [ResponseError::InvalidRequest.code(), ResponseError::ThrottlingQuotaExceeded.code()];
+        let mut all = Vec::with_capacity(names.len());
+        for &name in names {
+            let response = match results.remove(name) {
+                Some(result) if names.len() == 1 || !too_large.contains(&result.error_code) => {
+                    Ok(DescribeConfigsResponse::default().with_results(vec![result]))
+                }
+                _ => self.ask(&request(&[name])).await,
+            };
+            all.push(response.and_then(|response| described(&subject(kind, name), response)));
+        }
+        all
     }
 
     /// The connection for the loggers of a node. A controller listener serves no Metadata, so a bootstrap address that is

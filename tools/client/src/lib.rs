@@ -30,13 +30,13 @@ mod share_offsets;
 pub mod topics;
 
 use std::borrow::Borrow;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use jackdaw_protocol::messages::{
-    FindCoordinatorRequest, GroupId, MetadataRequest, MetadataResponse, Request, ResponseError, StrBytes, TopicName,
-    metadata_request, metadata_response,
+    GroupId, MetadataRequest, MetadataResponse, Request, ResponseError, StrBytes, TopicName, metadata_request,
+    metadata_response,
 };
 use jackdaw_security::client::Login;
 use jackdaw_security::sasl::client::Credentials;
@@ -49,7 +49,7 @@ pub use configs::{
     RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name,
 };
 pub use connection::{ANSWER_TIMEOUT, Connection};
-pub use coordinator::retry_while_loading;
+pub use coordinator::{KeyType, retry_while_loading};
 pub use error::{ClientError, code_name, describe_codes_with, is_retriable};
 pub use jackdaw_security::client::ClientSecurity;
 pub(crate) use offsets::committed;
@@ -394,6 +394,30 @@ impl Client {
         Ok((topics, errors))
     }
 
+    /// Each topic with one of these names, or why it cannot be described.
+    pub async fn each_topic(&self, names: &[&str]) -> BTreeMap<String, Result<Topic, ClientError>> {
+        // The combined request does not attribute its errors, so the missing topics are requested again one by one.
+        let mut found = if names.len() > 1 { self.topics_named(names).await } else { Ok(Default::default()) };
+        let mut topics = BTreeMap::new();
+        for name in names.iter().copied().collect::<BTreeSet<_>>() {
+            let topic = match found.as_mut().map(|(found, _)| found.remove(name)) {
+                Ok(Some(topic)) => Ok(topic),
+                Ok(None) => self.topic(name).await,
+                Err(error) => Err(error.clone()),
+            };
+            topics.insert(name.to_owned(), topic);
+        }
+        topics
+    }
+
+    /// The topics for [`pattern::choose`]: all if there is a pattern or no name, or else the named ones that can be described.
+    pub async fn topics_for(&self, names: &[String]) -> Result<BTreeMap<String, Topic>, ClientError> {
+        if names.is_empty() || names.iter().any(|name| pattern::is_pattern(name)) {
+            return self.topics().await;
+        }
+        Ok(self.topics_named(&names.iter().map(String::as_str).collect::<Vec<_>>()).await?.0)
+    }
+
     /// One topic.
     pub async fn topic(&self, name: &str) -> Result<Topic, ClientError> {
         let answer = self.metadata(Some(&[name]), false).await?;
@@ -495,22 +519,6 @@ impl Client {
             }
             tokio::time::sleep(RETRY_BACKOFF).await;
         }
-    }
-
-    /// The node id of a group's coordinator.
-    pub async fn find_coordinator(&self, group: &str) -> Result<i32, ClientError> {
-        // Several groups at a time, since KIP-699.
-        let request = |version| match version {
-            ..4 => FindCoordinatorRequest::default().with_key(text(group)),
-            _ => FindCoordinatorRequest::default().with_coordinator_keys(vec![text(group)]),
-        };
-        let answer = self.ask_in_version(request).await?;
-        let (node, code, message) = match answer.coordinators.first() {
-            Some(found) => (found.node_id, found.error_code, &found.error_message),
-            None => (answer.node_id, answer.error_code, &answer.error_message),
-        };
-        ClientError::check(format!("coordinator of group {group}"), code, message.as_deref())?;
-        Ok(node.0)
     }
 }
 

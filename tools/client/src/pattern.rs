@@ -1,6 +1,6 @@
 //! Names with `*` and `?` in them, which no topic has: several topics at a time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 pub use jackdaw_protocol::pattern::matches;
 
@@ -14,6 +14,7 @@ pub fn is_pattern(text: &str) -> bool {
 /// The topics that are meant, each once, and what means none. A pattern leaves out Kafka's internal topics, which have to be named.
 pub fn choose<'a>(asked: &'a [String], known: &'a BTreeMap<String, Topic>) -> (Vec<&'a str>, Vec<&'a str>) {
     let (mut chosen, mut missing): (Vec<&str>, Vec<&str>) = Default::default();
+    let mut seen = HashSet::new();
     for text in asked {
         let found: Vec<&str> = match known.get_key_value(text) {
             Some((name, _)) => vec![name],
@@ -26,8 +27,7 @@ pub fn choose<'a>(asked: &'a [String], known: &'a BTreeMap<String, Topic>) -> (V
         if found.is_empty() {
             missing.push(text);
         }
-        let new: Vec<&str> = found.into_iter().filter(|name| !chosen.contains(name)).collect();
-        chosen.extend(new);
+        chosen.extend(found.into_iter().filter(|name| seen.insert(*name)));
     }
     (chosen, missing)
 }

@@ -1,19 +1,21 @@
-//! The logs of a topic: their sizes from any Kafka broker, and from Jackdaw also the number of their keys.
+//! The logs of topics: their sizes from any Kafka broker, and from Jackdaw also the number of their keys.
 
 use std::collections::BTreeMap;
 
-use jackdaw_client::{Client, ClientError, Topic, topic_name};
+use futures_util::future::join_all;
+use jackdaw_admin::offsets::Topics;
+use jackdaw_client::{Client, ClientError, topic_name};
 use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::log_facts::LogFacts;
-use jackdaw_protocol::messages::DescribeLogDirsRequest;
 use jackdaw_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use jackdaw_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 use serde::Serialize;
 
 /// From so many records with a key for each key on, compaction gives back half of the space or more.
 const PAYS_FROM: f64 = 2.0;
 
 /// One partition's log, at its leader.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct LogDescription {
     /// Bytes of its segments.
     pub(crate) size: Option<i64>,
@@ -102,40 +104,43 @@ impl LogDescription {
     }
 }
 
-/// The logs of the partitions that have a leader, by index. Where a broker does not answer, they are missing.
-pub(crate) async fn describe(client: &Client, topic: &Topic) -> BTreeMap<i32, LogDescription> {
-    let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
-    for (&index, partition) in topic.partitions.iter().filter(|(_, partition)| partition.leader >= 0) {
-        by_leader.entry(partition.leader).or_default().push(index);
+/// Logs by topic and partition.
+pub(crate) type Logs = BTreeMap<String, BTreeMap<i32, LogDescription>>;
+
+/// The logs of the partitions that have a leader, with one request to each. Those of a broker that does not respond are missing.
+pub(crate) async fn describe(client: &Client, topics: &Topics) -> Logs {
+    let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
+    for (name, topic) in topics {
+        for (&index, partition) in topic.partitions.iter().filter(|(_, partition)| partition.leader >= 0) {
+            by_leader.entry(partition.leader).or_default().entry(name).or_default().push(index);
+        }
     }
-    let mut found = BTreeMap::new();
-    for (leader, partitions) in by_leader {
-        // A partition that is just moving, or whose disk failed, is described without its size.
-        let _ = ask(client, &topic.name, leader, partitions, &mut found).await;
+    let responses = join_all(by_leader.into_iter().map(|(leader, wanted)| request(client, leader, wanted))).await;
+    let mut found = Logs::new();
+    // A partition that is just moving, or whose disk failed, is described without its size.
+    let directories = responses.into_iter().flatten().flat_map(|response| response.results);
+    for topic in directories.filter(|directory| directory.error_code == 0).flat_map(|directory| directory.topics) {
+        let logs = found.entry(topic.name.to_string()).or_default();
+        for partition in topic.partitions.iter().filter(|partition| !partition.is_future_key) {
+            let facts = partition.field(fields::LOG_FACTS);
+            logs.insert(partition.partition_index, LogDescription::new(partition.partition_size, facts));
+        }
     }
     found
 }
 
-async fn ask(
+async fn request(
     client: &Client,
-    name: &str,
     leader: i32,
-    partitions: Vec<i32>,
-    found: &mut BTreeMap<i32, LogDescription>,
-) -> Result<(), ClientError> {
-    let wanted = DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(partitions);
-    let mut request = DescribeLogDirsRequest::default().with_topics(Some(vec![wanted]));
+    wanted: BTreeMap<&str, Vec<i32>>,
+) -> Result<DescribeLogDirsResponse, ClientError> {
+    let topic = |(name, all)| DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(all);
+    let mut request = DescribeLogDirsRequest::default().with_topics(Some(wanted.into_iter().map(topic).collect()));
     let connection = client.broker(leader).await?;
     if connection.version::<DescribeLogDirsRequest>()? >= 2 {
         request = request.with_field(fields::WANTS_LOG_FACTS, ());
     }
-    let answer = connection.send(&request).await?;
-    let topics = answer.results.iter().filter(|result| result.error_code == 0).flat_map(|result| &result.topics);
-    for partition in topics.flat_map(|topic| &topic.partitions).filter(|partition| !partition.is_future_key) {
-        let facts = partition.field(fields::LOG_FACTS);
-        found.insert(partition.partition_index, LogDescription::new(partition.partition_size, facts));
-    }
-    Ok(())
+    connection.send(&request).await
 }
 
 #[cfg(test)]

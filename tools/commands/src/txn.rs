@@ -7,19 +7,18 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use jackdaw_client::{Client, ClientError, human, pattern, text};
+use jackdaw_client::{Client, ClientError, KeyType, human, pattern, text};
 use jackdaw_protocol::messages::describe_transactions_response::TransactionState;
 use jackdaw_protocol::messages::{
-    DescribeTransactionsRequest, FindCoordinatorRequest, ListTransactionsRequest, ProducerId, ResponseError,
-    TransactionalId,
+    DescribeTransactionsRequest, ListTransactionsRequest, ProducerId, ResponseError, TransactionalId,
 };
 use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs, Tally};
 use jackdaw_terminal::report::Report;
 use jackdaw_terminal::runtime;
 use serde::Serialize;
 
-/// Kafka's number for transactional ids, where groups are 0.
-const KEY_TRANSACTION: i8 = 1;
+/// The most ids in one DescribeTransactions request. Each can have thousands of partitions.
+const IDS_PER_REQUEST: usize = 100;
 /// Where coordinators keep them.
 const TRANSACTION_STATE: &str = "__transaction_state";
 
@@ -160,8 +159,8 @@ struct Described {
 async fn describe(client: &Client, ids: &[String], output: OutputArgs) -> Result<(), CliError> {
     let mut described = Vec::new();
     let mut tally = Tally::default();
-    for id in ids {
-        match describe_one(client, id).await {
+    for result in describe_each(client, &ids.iter().map(String::as_str).collect::<Vec<_>>()).await {
+        match result {
             Ok(transaction) => described.push(transaction),
             Err(error) => tally.failed(&error),
         }
@@ -180,22 +179,46 @@ async fn describe(client: &Client, ids: &[String], output: OutputArgs) -> Result
 }
 
 async fn describe_one(client: &Client, id: &str) -> Result<Described, ClientError> {
-    // Where this is not known, nothing else here is.
-    client.any().await?.version::<DescribeTransactionsRequest>()?;
-    let what = format!("transactional id {id}");
-    let find = FindCoordinatorRequest::default().with_key_type(KEY_TRANSACTION).with_coordinator_keys(vec![text(id)]);
-    let found = client.ask(&find).await?;
-    let missing = |code: ResponseError| ClientError::kafka(&what, code.code(), None);
-    let found = found.coordinators.first().ok_or_else(|| missing(ResponseError::CoordinatorNotAvailable))?;
-    ClientError::check(&what, found.error_code, found.error_message.as_deref())?;
-    let coordinator = found.node_id.0;
-    let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![TransactionalId(text(id))]);
-    let answer = client.broker(coordinator).await?.send(&request).await?;
-    let state = answer.transaction_states.first().ok_or_else(|| missing(ResponseError::TransactionalIdNotFound))?;
-    let unknown = state.error_code == ResponseError::TransactionalIdNotFound.code();
-    let hint = unknown.then_some("`jackdaw txn list` shows the existing transactional ids");
-    ClientError::check(&what, state.error_code, hint)?;
-    Ok(described(coordinator, state))
+    describe_each(client, &[id]).await.remove(0)
+}
+
+/// A result for each id, in their order.
+async fn describe_each(client: &Client, ids: &[&str]) -> Vec<Result<Described, ClientError>> {
+    let find = async {
+        // Where this is not known, nothing else here is.
+        client.any().await?.version::<DescribeTransactionsRequest>()?;
+        client.find_coordinators(KeyType::Transaction, ids).await
+    };
+    let coordinators = find.await.unwrap_or_else(|error| vec![Err(error); ids.len()]);
+    let mut by_coordinator: BTreeMap<i32, Vec<&str>> = BTreeMap::new();
+    for (&id, coordinator) in ids.iter().zip(&coordinators) {
+        if let Ok(node) = coordinator {
+            by_coordinator.entry(*node).or_default().push(id);
+        }
+    }
+    let mut states = BTreeMap::new();
+    for (node, ids) in by_coordinator {
+        for ids in ids.chunks(IDS_PER_REQUEST) {
+            let named = ids.iter().map(|id| TransactionalId(text(id))).collect();
+            let request = DescribeTransactionsRequest::default().with_transactional_ids(named);
+            match async { client.broker(node).await?.send(&request).await }.await {
+                Ok(it) => {
+                    states.extend(it.transaction_states.into_iter().map(|it| (it.transactional_id.to_string(), Ok(it))))
+                }
+                Err(error) => states.extend(ids.iter().map(|&id| (id.to_owned(), Err(error.clone())))),
+            }
+        }
+    }
+    let result = |(&id, coordinator): (&&str, Result<i32, ClientError>)| {
+        let (coordinator, what) = (coordinator?, format!("transactional id {id}"));
+        let not_found = ResponseError::TransactionalIdNotFound.code();
+        let state = states.get(id).ok_or_else(|| ClientError::kafka(&what, not_found, None))?;
+        let state = state.as_ref().map_err(ClientError::clone)?;
+        let hint = (state.error_code == not_found).then_some("`jackdaw txn list` shows the existing transactional ids");
+        ClientError::check(what, state.error_code, hint)?;
+        Ok(described(coordinator, state))
+    };
+    ids.iter().zip(coordinators).map(result).collect()
 }
 
 fn described(coordinator: i32, state: &TransactionState) -> Described {

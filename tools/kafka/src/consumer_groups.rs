@@ -136,9 +136,9 @@ async fn selected(client: &Client, options: &Options) -> Result<BTreeSet<String>
     Ok(options.values("group").into_iter().map(str::to_owned).collect())
 }
 
-/// Finds a consumer group. The inner error is Kafka's reason why there is none.
-async fn find_consumers(client: &Client, name: &str) -> Result<Result<Found, String>, ClientError> {
-    match find::find(client, name).await {
+/// Checks that a consumer group was found. The inner error is Kafka's reason why there is none.
+fn consumers(name: &str, found: Result<Found, ClientError>) -> Result<Result<Found, String>, ClientError> {
+    match found {
         Ok(found) if matches!(found.group.kind, GroupType::Classic | GroupType::Consumer) => Ok(Ok(found)),
         Ok(_) => Ok(Err(format!("Group {name} is not a consumer group."))),
         Err(error) if find::is_missing(&error) => Ok(Err(format!("Group {name} not found."))),

@@ -3,7 +3,8 @@
 use std::ops::Range;
 use std::process::ExitCode;
 
-use jackdaw_client::{LATEST, READ_UNCOMMITTED};
+use jackdaw_admin::offsets::{self, Bulk};
+use jackdaw_client::LATEST;
 use jackdaw_terminal::output::CliError;
 
 use crate::bootstrap::Bootstrap;
@@ -40,17 +41,18 @@ fn run(options: &Options) -> ExitCode {
 async fn get_offsets(options: &Options) -> Result<(), CliError> {
     let (rules, time) = (rules(options)?, options.value("time")?.map_or(Ok(LATEST), time)?);
     let client = Bootstrap::new(options)?.client().await?;
-    let mut has_match = false;
-    for (name, topic) in client.topics().await? {
-        let rules: Vec<_> = rules.iter().filter(|(filter, _)| filter.matches(&name)).collect();
-        if rules.is_empty() || topic.internal && options.has("exclude-internal-topics") {
-            continue;
-        }
+    let mut topics = client.topics().await?;
+    topics.retain(|name, topic| {
+        let rules: Vec<_> = rules.iter().filter(|(filter, _)| filter.matches(name)).collect();
+        topic.partitions.retain(|index, _| rules.iter().any(|(_, range)| range.contains(index)));
+        !(topic.partitions.is_empty() || topic.internal && options.has("exclude-internal-topics"))
+    });
+    let offsets = Bulk::request(&client, &topics, &offsets::everywhere(&topics, &[time])).await;
+    for (name, topic) in &topics {
         let mut wanted = Vec::new();
-        for &index in topic.partitions.keys().filter(|&index| rules.iter().any(|(_, range)| range.contains(index))) {
-            has_match = true;
+        for &index in topic.partitions.keys() {
             match topic.leader(index) {
-                Ok(_) => wanted.push((index, time)),
+                Ok(_) => wanted.push(index),
                 Err(error) => {
                     let error = exception::as_java(&error);
                     print_error(&format!(
@@ -59,13 +61,13 @@ async fn get_offsets(options: &Options) -> Result<(), CliError> {
                 }
             }
         }
-        for (index, offset) in client.list_offsets(&name, &wanted, READ_UNCOMMITTED).await? {
+        for (index, offset) in offsets.in_topic(name, &wanted, time).await? {
             if offset >= 0 {
                 print(&format!("{name}:{index}:{offset}"))?;
             }
         }
     }
-    if !has_match {
+    if topics.is_empty() {
         let message = "Error occurred: Could not match any topic-partitions with the specified filters";
         return Err(CliError::Failed(message.to_owned()));
     }

@@ -16,6 +16,11 @@ impl TopicFilter {
         regex.map(TopicFilter).map_err(|error| usage(format!("{text} is an invalid regex: {error}")))
     }
 
+    /// Whether the text matches only the topic with that name. A period matches any character.
+    pub(crate) fn is_literal(text: &str) -> bool {
+        !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    }
+
     pub(crate) fn matches(&self, name: &str) -> bool {
         self.0.is_match(name).unwrap_or(false)
     }

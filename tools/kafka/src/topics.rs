@@ -125,9 +125,13 @@ async fn execute(options: &Options, action: &str) -> Result<(), CliError> {
 
 /// The topics that `--topic` or `--topic-id` selects, by name.
 async fn select(client: &Client, options: &Options, must_exist: bool) -> Result<Vec<Topic>, CliError> {
-    let mut topics: Vec<Topic> = client.topics().await?.into_values().collect();
-    topics.retain(|topic| !(topic.internal && options.has("exclude-internal")));
     let id = options.value("topic-id")?.filter(|id| options.has("describe") && *id != id_text(uuid::Uuid::nil()));
+    let topics = match options.value("topic")? {
+        Some(name) if id.is_none() && TopicFilter::is_literal(name) => client.topics_named(&[name]).await?.0,
+        _ => client.topics().await?,
+    };
+    let mut topics: Vec<Topic> = topics.into_values().collect();
+    topics.retain(|topic| !(topic.internal && options.has("exclude-internal")));
     let wanted = match (id, options.value("topic")?) {
         (Some(id), _) => {
             topics.retain(|topic| id_text(topic.id) == id);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
 use futures_util::future::join_all;
-use jackdaw_client::{Client, ClientError, Offsets, ShareOffsets, Topic, escape, group_id};
+use jackdaw_client::{Client, ClientError, KeyType, Offsets, ShareOffsets, Topic, escape, group_id};
 use jackdaw_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId, OffsetFetchRequest, ResponseError,
     ShareGroupDescribeRequest, StrBytes, StreamsGroupDescribeRequest, consumer_group_describe_response,
@@ -118,6 +118,8 @@ pub struct Found {
     /// The committed offsets, or the start offsets of a share group.
     pub committed: Offsets,
     pub share: Option<ShareOffsets>,
+    /// The node id of its coordinator.
+    pub coordinator: i32,
 }
 
 impl Found {
@@ -167,12 +169,48 @@ pub async fn find(client: &Client, name: &str) -> Result<Found, ClientError> {
     .await
 }
 
+/// The result of [`find`] for each name, in their order. Only the groups that the combined requests miss are found one by one.
+pub async fn find_each(client: &Client, names: &[String]) -> Vec<Result<Found, ClientError>> {
+    let mut together = if names.len() > 1 { find_together(client, names).await } else { BTreeMap::new() };
+    let mut results = Vec::new();
+    for name in names {
+        let found = together.remove(name);
+        results.push(async move {
+            match found {
+                Some(found) => Ok(found),
+                None => Box::pin(find(client, name)).await,
+            }
+        });
+    }
+    join_all(results).await
+}
+
+/// The groups that the first attempt finds, by name.
+async fn find_together(client: &Client, names: &[String]) -> BTreeMap<String, Found> {
+    let names: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+    let names: Vec<&str> = names.into_iter().collect();
+    let nodes = client.find_coordinators(KeyType::Group, &names).await.unwrap_or_default();
+    let located: Vec<_> = nodes.into_iter().zip(names).filter_map(|(node, name)| Some((node.ok()?, name))).collect();
+    let found = find_located(&Survey::new(client), &located).await;
+    found.into_iter().flatten().map(|found| (found.group.group.clone(), found)).collect()
+}
+
+/// Finds groups, each at the coordinator with that node id. The results have no particular order.
+pub(super) async fn find_located(survey: &Survey<'_>, groups: &[(i32, &str)]) -> Vec<Result<Found, ClientError>> {
+    let mut by_coordinator: BTreeMap<i32, Vec<String>> = BTreeMap::new();
+    for &(node, name) in groups {
+        by_coordinator.entry(node).or_default().push(name.to_owned());
+    }
+    let found = join_all(by_coordinator.iter().map(|(node, names)| find_at(survey, *node, names))).await;
+    found.into_iter().flatten().collect()
+}
+
 pub(super) async fn find_one_at(survey: &Survey<'_>, coordinator: i32, name: &str) -> Result<Found, ClientError> {
     find_at(survey, coordinator, &[name.to_owned()]).await.pop().unwrap_or_else(|| Err(missing(name)))
 }
 
 /// Finds groups of one coordinator in about six round trips. A failed request is one error for all of its groups.
-pub(super) async fn find_at(survey: &Survey<'_>, node: i32, names: &[String]) -> Vec<Result<Found, ClientError>> {
+async fn find_at(survey: &Survey<'_>, node: i32, names: &[String]) -> Vec<Result<Found, ClientError>> {
     let batches = join_all(names.chunks(GROUPS_PER_REQUEST).map(|names| find_in_parts(survey, node, names))).await;
     batches.into_iter().flatten().collect()
 }
@@ -233,7 +271,7 @@ async fn find_batch(
             return Err(missing(name));
         }
         let group = group.unwrap_or_else(|| Group { state: DEAD.to_owned(), ..Group::default() });
-        Ok(Found { group: Group { group: name.clone(), ..group }, committed, share })
+        Ok(Found { group: Group { group: name.clone(), ..group }, committed, share, coordinator: node })
     };
     Ok(names.iter().map(found).collect())
 }

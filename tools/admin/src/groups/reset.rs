@@ -86,7 +86,7 @@ async fn inactive(
     as_share: bool,
     all_topics: bool,
 ) -> Result<(Plan, Offsets), ResetError> {
-    let Found { group, committed, share } = match find::find(client, name).await {
+    let Found { group, committed, share, .. } = match find::find(client, name).await {
         // Offsets may be set before the first member joins.
         Err(error) if find::is_missing(&error) && !all_topics => Found::default(),
         Ok(found) if as_share && found.share.is_none() => {

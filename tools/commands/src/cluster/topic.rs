@@ -121,7 +121,7 @@ fn to_replicas(part: &Part, replicas: &[i32]) -> Option<Move> {
 }
 
 pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report) -> Result<(), CliError> {
-    let topics = client.topics().await?;
+    let topics = client.topics_for(&args.names).await?;
     let chosen = choose(&args.names, &topics)?;
     let named = topics.values().filter(|topic| args.names.is_empty() || chosen.contains(&*topic.name));
     let mut due: Vec<(String, i32)> = named
@@ -170,7 +170,7 @@ pub(crate) async fn elect(client: &Client, args: &ElectArgs, report: &mut Report
         output::complain(&format!("cannot check whether a reassignment awaits the new leaders: {error}"));
     }
     if args.unclean && changed.len() < due.len() {
-        let (topics, elected) = (client.topics().await?, BTreeSet::from_iter(&changed));
+        let (topics, elected) = (client.topics_for(&args.names).await?, BTreeSet::from_iter(&changed));
         let leader = |(topic, index): &(String, i32)| Some(topics.get(topic)?.partitions.get(index)?.leader);
         let is_offline = |it: &&(String, i32)| !elected.contains(it) && leader(it).is_some_and(|leader| leader < 0);
         if let Some((topic, index)) = due.iter().find(is_offline) {

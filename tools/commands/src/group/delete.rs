@@ -93,7 +93,7 @@ pub(super) async fn delete_offsets(
     report: &mut Report,
 ) -> Result<(), CliError> {
     let name = &args.name;
-    let Found { group, committed, share } = find(client, name).await?;
+    let Found { group, committed, share, .. } = find(client, name).await?;
     if share.is_some() {
         if !args.partitions.is_empty() {
             let text = "--partition cannot be used with a share group, whose offsets are deleted for whole topics";

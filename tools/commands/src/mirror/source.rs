@@ -76,21 +76,26 @@ pub(super) async fn verify(
             is_complete = false;
         }
     }
-    for topic in topics {
+    let requests = topics.iter().map(|topic| {
         let is_following = !topic.is(MirrorState::Stopping) && !topic.is(MirrorState::Stopped);
-        match verify::topic(&source, client, &Request { topic: &topic.name, is_following, last }).await {
-            Ok(partitions) => {
-                for it in &partitions {
-                    if let Some(problem) = it.difference.as_ref().or(it.error.as_ref()) {
-                        output::complain(&output::visible(&format!("{}[{}]: {problem}", it.topic, it.partition)));
+        Request { topic: &topic.name, is_following, last }
+    });
+    for requests in requests.collect::<Vec<_>>().chunks(verify::TOPICS_AT_ONCE) {
+        for (Request { topic, .. }, result) in requests.iter().zip(verify::topics(&source, client, requests).await) {
+            match result {
+                Ok(partitions) => {
+                    for it in &partitions {
+                        if let Some(problem) = it.difference.as_ref().or(it.error.as_ref()) {
+                            output::complain(&output::visible(&format!("{topic}[{}]: {problem}", it.partition)));
+                        }
                     }
+                    rows.push(row(topic, &partitions));
+                    all.extend(partitions);
                 }
-                rows.push(row(&topic.name, &partitions));
-                all.extend(partitions);
-            }
-            Err(error) => {
-                output::complain(&output::visible(&format!("cannot verify topic {}: {error}", topic.name)));
-                is_complete = false;
+                Err(error) => {
+                    output::complain(&output::visible(&format!("cannot verify topic {topic}: {error}")));
+                    is_complete = false;
+                }
             }
         }
     }

@@ -1,6 +1,7 @@
 //! `jackdaw topic delete`.
 
 use clap::Args;
+use futures_util::{StreamExt, stream};
 use jackdaw_admin::deleted_topics::{self, Deletion, Undo};
 use jackdaw_admin::retention;
 use jackdaw_client::topics::{TIMEOUT_MS, id_text, undo_commands};
@@ -11,6 +12,9 @@ use jackdaw_terminal::report::Report;
 use serde_json::json;
 
 use super::unknown;
+
+/// The purges that are pipelined. A request purges only one topic.
+const PURGES_IN_FLIGHT: usize = 32;
 
 #[derive(Debug, Args)]
 pub(super) struct DeleteArgs {
@@ -32,7 +36,7 @@ pub(super) struct DeleteArgs {
 }
 
 pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Report) -> Result<(), CliError> {
-    let known = client.topics().await?;
+    let known = client.topics_for(&args.names).await?;
     let (names, missing) = pattern::choose(&args.names, &known);
     let kept = if args.purge { earlier_deletions(client, &args.names).await? } else { Vec::new() };
     for Deletion { name, id, .. } in &kept {
@@ -71,13 +75,23 @@ pub(super) async fn delete(client: &Client, args: &DeleteArgs, report: &mut Repo
     }
     let began_ms = human::now_ms();
     let (controller, mut deleted) = (client.controller().await?, Vec::<&Topic>::new());
-    for (name, result) in controller.delete_topics(&names, TIMEOUT_MS).await? {
+    let (known, controller) = (&known, &controller);
+    let purge = |(name, result): (String, Result<(), ClientError>)| async move {
+        let purged = match known.get(&name).filter(|_| args.purge && result.is_ok()) {
+            Some(topic) => Some((topic, controller.purge_topic(topic.id).await)),
+            None => None,
+        };
+        (name, result, purged)
+    };
+    let results = controller.delete_topics(&names, TIMEOUT_MS).await?;
+    let mut results = stream::iter(results).map(purge).buffered(PURGES_IN_FLIGHT);
+    while let Some((name, result, purged)) = results.next().await {
         if args.if_exists && result.as_ref().is_err_and(is_gone) {
             report_missing(&name, report)?;
         } else if let Err(error) = result {
             report.failed(&error);
-        } else if let Some(topic) = known.get(&name).filter(|_| args.purge) {
-            match controller.purge_topic(topic.id).await {
+        } else if let Some((topic, purged)) = purged {
+            match purged {
                 Ok(_) => report
                     .done(format!("deleted and purged topic {name}"), json!({"topic": name, "result": "purged"}))?,
                 Err(error) => {

@@ -6,17 +6,28 @@ use futures_util::{StreamExt, stream};
 use jackdaw_admin::coverage::Loss;
 use jackdaw_admin::liveness;
 use jackdaw_admin::mirrors::{self, Membership};
+use jackdaw_admin::offsets::{self, Bulk, Topics};
 use jackdaw_admin::tiering::{self, TieredPartition, TieredSummary, TieredTopic, Tiering};
 use jackdaw_admin::topics::id_text;
-use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Partition, READ_UNCOMMITTED, Topic, code_name, pattern};
+use jackdaw_client::configs::Described;
+use jackdaw_client::{Client, ClientError, EARLIEST, LATEST, Partition, RESOURCE_TOPIC, Topic, code_name, pattern};
 use jackdaw_terminal::output::{self, CliError, OutputArgs, Tally};
 use serde::Serialize;
 
 use super::{SOURCE_TOPIC, id_list, tiers};
-use crate::log_facts::{self, LogDescription};
+use crate::log_facts::{self, LogDescription, Logs};
 
-/// The topics whose requests are pipelined.
+/// The topics that wait for their leaders concurrently.
 const TOPICS_AT_ONCE: usize = 8;
+
+/// What the brokers have reported about all topics.
+struct Reports<'a> {
+    /// The topics, with only the partitions whose leaders respond.
+    available: &'a Topics,
+    offsets: Bulk<'a>,
+    logs: Logs,
+    tiering: Tiering,
+}
 
 #[derive(Serialize)]
 struct DescribedTopic {
@@ -71,9 +82,19 @@ pub(super) async fn describe(client: &Client, names: &[String], output: OutputAr
         brokers.extend(client.nodes().await.into_iter().flatten().find(|id| !silent.contains_key(id)));
     }
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
-    let tiering = tiering::describe(client, &brokers, &names).await;
-    let requests = topics.into_iter().map(|topic| describe_one(client, topic, &silent, &tiering));
-    let (mut results, mut described) = (stream::iter(Vec::from_iter(requests)).buffered(TOPICS_AT_ONCE), Vec::new());
+    let mut available: Topics = topics.iter().map(|topic| (topic.name.clone(), topic.clone())).collect();
+    for topic in available.values_mut() {
+        topic.partitions.retain(|_, partition| partition.leader >= 0 && !silent.contains_key(&partition.leader));
+    }
+    let reports = Reports {
+        available: &available,
+        tiering: tiering::describe(client, &brokers, &names).await,
+        offsets: Bulk::request(client, &available, &offsets::everywhere(&available, &[EARLIEST, LATEST])).await,
+        logs: log_facts::describe(client, &available).await,
+    };
+    let configs = client.configs_of_each(RESOURCE_TOPIC, &names, None, false);
+    let results = stream::iter(&topics).zip(configs).map(|(topic, configs)| describe_one(topic, configs, &reports));
+    let (mut results, mut described) = (results.buffered(TOPICS_AT_ONCE), Vec::new());
     while let Some(result) = results.next().await {
         match result {
             Ok(topic) => described.push(DescribedTopic { mirror: mirrored.remove(&topic.name), ..topic }),
@@ -105,26 +126,26 @@ async fn topics(client: &Client, names: &[String], tally: &mut Tally) -> Result<
         topics.extend(chosen.iter().filter_map(|name| known.get(*name).cloned()));
         return Ok(topics);
     }
+    let found = client.each_topic(&names.iter().map(String::as_str).collect::<Vec<_>>()).await;
     for name in names {
-        match client.topic(name).await {
-            Ok(topic) => topics.push(topic),
-            Err(error) => tally.failed(&error),
+        match &found[name] {
+            Ok(topic) => topics.push(topic.clone()),
+            Err(error) => tally.failed(error),
         }
     }
     Ok(topics)
 }
 
-async fn describe_one(
-    client: &Client,
-    mut topic: Topic,
-    silent: &BTreeMap<i32, ClientError>,
-    tiering: &Tiering,
-) -> Result<DescribedTopic, ClientError> {
-    let configs = changed_configs(client, &topic.name).await?;
-    let (all, restore) = (topic.partitions.clone(), tiering.loss(&topic));
-    topic.partitions.retain(|_, partition| partition.leader >= 0 && !silent.contains_key(&partition.leader));
-    let (starts, ends) = offsets(client, &topic).await;
-    let mut logs = log_facts::describe(client, &topic).await;
+async fn describe_one(topic: &Topic, configs: Described, reports: &Reports<'_>) -> Result<DescribedTopic, ClientError> {
+    let changed = configs?.into_iter().filter(|config| config.config_source == SOURCE_TOPIC);
+    let configs: BTreeMap<String, Option<String>> =
+        changed.map(|config| (config.name.to_string(), config.value.map(|value| value.to_string()))).collect();
+    let Reports { available, offsets, logs, tiering } = reports;
+    let available: Vec<i32> = available[&topic.name].partitions.keys().copied().collect();
+    // A partition that is just moving is described without offsets.
+    let starts = offsets.in_topic(&topic.name, &available, EARLIEST).await.unwrap_or_default();
+    let ends = offsets.in_topic(&topic.name, &available, LATEST).await.unwrap_or_default();
+    let logs = logs.get(&topic.name);
     let mut tiered: Option<TieredTopic> = None;
     if configs.get("remote.storage.enable").and_then(Option::as_deref).is_some_and(|it| it.eq_ignore_ascii_case("true"))
     {
@@ -138,36 +159,21 @@ async fn describe_one(
         in_sync: found.in_sync.clone(),
         start_offset: starts.get(&index).copied(),
         end_offset: ends.get(&index).copied(),
-        log: logs.remove(&index).unwrap_or_default(),
+        log: logs.and_then(|logs| logs.get(&index)).cloned().unwrap_or_default(),
         tiered: tiered.as_ref().and_then(|it| it.partitions.get(&index).cloned()),
         error: (found.error_code != 0).then(|| code_name(found.error_code)),
     };
-    let partitions = all.iter().map(partition).collect();
+    let partitions = topic.partitions.iter().map(partition).collect();
     Ok(DescribedTopic {
-        name: topic.name,
+        name: topic.name.clone(),
         id: id_text(topic.id),
         internal: topic.internal,
         mirror: None,
-        tiered: tiered.map(|it| it.summary(all.len())),
-        restore,
+        tiered: tiered.map(|it| it.summary(topic.partitions.len())),
+        restore: tiering.loss(topic),
         configs,
         partitions,
     })
-}
-
-/// First and next offset of each partition.
-async fn offsets(client: &Client, topic: &Topic) -> (BTreeMap<i32, i64>, BTreeMap<i32, i64>) {
-    let at = |timestamp: i64| topic.partitions.keys().map(|&index| (index, timestamp)).collect::<Vec<_>>();
-    // A partition that is just moving is described without offsets.
-    let starts = client.list_offsets(&topic.name, &at(EARLIEST), READ_UNCOMMITTED).await.unwrap_or_default();
-    let ends = client.list_offsets(&topic.name, &at(LATEST), READ_UNCOMMITTED).await.unwrap_or_default();
-    (starts, ends)
-}
-
-async fn changed_configs(client: &Client, name: &str) -> Result<BTreeMap<String, Option<String>>, ClientError> {
-    let configs = client.topic_configs(name, None).await?;
-    let changed = configs.into_iter().filter(|config| config.config_source == SOURCE_TOPIC);
-    Ok(changed.map(|config| (config.name.to_string(), config.value.map(|value| value.to_string()))).collect())
 }
 
 fn print_described(topic: &DescribedTopic) -> Result<(), CliError> {

@@ -203,7 +203,8 @@ pub(super) async fn find_hanging(client: &Client, args: &FindHangingArgs, output
     let mut tally = Tally::default();
     let (chosen, missing) = pattern::choose(&args.topics, &topics);
     missing.iter().for_each(|name| tally.failed(&format!("topic {name}: no topic matches")));
-    let is_meant = |topic: &&Topic| args.topics.is_empty() || chosen.contains(&topic.name.as_str());
+    let chosen: BTreeSet<&str> = chosen.into_iter().collect();
+    let is_meant = |topic: &&Topic| args.topics.is_empty() || chosen.contains(topic.name.as_str());
     let wanted: Vec<(&Topic, Vec<i32>)> =
         topics.values().filter(is_meant).map(|topic| (topic, topic.partitions.keys().copied().collect())).collect();
     let blocking = blocking(client, &wanted, args.older_than, &mut tally).await?;
@@ -280,8 +281,9 @@ async fn known(
         ));
     }
     let mut known = BTreeMap::new();
-    for it in listed {
-        match super::describe_one(client, &it.transactional_id).await {
+    let ids: Vec<&str> = listed.iter().map(|it| it.transactional_id.as_str()).collect();
+    for (it, result) in listed.iter().zip(super::describe_each(client, &ids).await) {
+        match result {
             Ok(described) => drop(known.insert(described.producer_id, described)),
             // It expired just now.
             Err(error) if error.code() == Some(ResponseError::TransactionalIdNotFound) => {}

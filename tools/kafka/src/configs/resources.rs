@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use jackdaw_admin::groups;
 use jackdaw_admin::settings::source_name;
 use jackdaw_client::configs::{describe_request, described};
@@ -62,16 +63,21 @@ pub(super) async fn describe(client: &Client, code: i8, (kind, name): Entity<'_>
             return print(&format!("The {} '{name}' doesn't exist and doesn't have dynamic config.", singular(kind)));
         }
     }
-    for name in &names {
-        print(&match name.as_str() {
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut described = if matches!(code, RESOURCE_BROKER | RESOURCE_BROKER_LOGGER) {
+        stream::iter(&names).then(|name| broker_configs(client, code, name)).boxed_local()
+    } else {
+        client.configs_of_each(code, &names, None, true).map(|configs| Ok(configs?)).boxed_local()
+    };
+    for &name in &names {
+        print(&match name {
             "" => format!("Default configs for {kind} in the cluster are:"),
             _ => format!("{} configs for {} {name} are:", if all { "All" } else { "Dynamic" }, singular(kind)),
         })?;
-        for config in configs(client, code, name).await? {
-            if all || source_name(config.config_source) == dynamic_source(code, name) {
-                print(&config_line(&config))?;
-            }
-        }
+        let mut configs = described.next().await.transpose()?.unwrap_or_default();
+        configs.retain(|config| all || source_name(config.config_source) == dynamic_source(code, name));
+        configs.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
+        configs.iter().try_for_each(|config| print(&config_line(config)))?;
     }
     Ok(())
 }
@@ -103,20 +109,16 @@ fn cannot_list(error: &ClientError) -> bool {
     is_denied || matches!(error, ClientError::Unsupported { .. } | ClientError::Encode { .. })
 }
 
-/// The configs of a resource with their synonyms, by name.
-async fn configs(client: &Client, code: i8, name: &str) -> Result<Vec<DescribeConfigsResourceResult>, CliError> {
+/// The configs or loggers of a broker, which only it can describe, or the defaults of all brokers.
+async fn broker_configs(client: &Client, code: i8, name: &str) -> Result<Vec<DescribeConfigsResourceResult>, CliError> {
     /// A broker that has just started is missing from the metadata until it is unfenced.
     const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
     let request = describe_request(code, &[name], None).with_include_synonyms(true);
     let response = match name.parse() {
-        Ok(node) if matches!(code, RESOURCE_BROKER | RESOURCE_BROKER_LOGGER) => {
-            retry(Some(BROKER_TIMEOUT), async || Ok(client.broker(node).await?)).await?.send(&request).await?
-        }
-        _ => client.ask(&request).await?,
+        Ok(node) => retry(Some(BROKER_TIMEOUT), async || Ok(client.broker(node).await?)).await?.send(&request).await?,
+        Err(_) => client.ask(&request).await?,
     };
-    let mut configs = described(&format!("configs of {name}"), response)?;
-    configs.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
-    Ok(configs)
+    Ok(described(&format!("configs of {name}"), response)?)
 }
 
 fn config_line(config: &DescribeConfigsResourceResult) -> String {

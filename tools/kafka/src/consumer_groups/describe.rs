@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 
 use jackdaw_admin::groups::assignment::{Owners, describe_topics};
 use jackdaw_admin::groups::find::{self, Found, Group, Member, Partitions};
+use jackdaw_admin::offsets::{Bulk, Lookups, Topics};
 use jackdaw_client::escape::abbreviate;
-use jackdaw_client::{Client, ClientError, LATEST, Offsets, READ_UNCOMMITTED, Topic};
+use jackdaw_client::{Client, ClientError, LATEST, Offsets};
 use jackdaw_protocol::messages::OffsetFetchRequest;
 use jackdaw_terminal::output::CliError;
 
-use super::{find_consumers, print_rows, report, row, selected, width};
+use super::{consumers, print_rows, report, row, selected, width};
 use crate::options::Options;
 use crate::printing::{joined, print, print_error};
 
@@ -25,8 +26,9 @@ pub(super) async fn describe(client: &Client, options: &Options) -> Result<(), C
     let (mut groups, verbose) = (Vec::new(), options.has("verbose"));
     // An error that concerns one group does not hide the others.
     let mut errors = Vec::new();
-    for name in selected(client, options).await? {
-        match find_consumers(client, &name).await {
+    let names: Vec<String> = selected(client, options).await?.into_iter().collect();
+    for (name, found) in names.iter().zip(find::find_each(client, &names).await) {
+        match consumers(name, found) {
             Err(error) if find::is_too_large(&error) => errors.push(error.to_string()),
             Err(error) => return Err(error.into()),
             Ok(Ok(found)) => groups.push(found),
@@ -37,24 +39,49 @@ pub(super) async fn describe(client: &Client, options: &Options) -> Result<(), C
             }
         }
     }
+    let with_offsets = if options.has("members") || options.has("state") { &[] } else { groups.as_slice() };
+    let (mut topics, ends) = prefetch(client, with_offsets).await?;
     for found in &groups {
         warn_about_state(&found.group);
         if options.has("members") {
             members(&found.group, verbose)?;
             errors.extend(found.group.omission.map(|reason| found.group.unknown_assignment(reason).to_string()));
         } else if options.has("state") {
-            state(client, &found.group, verbose).await?;
+            state(client, found, verbose).await?;
         } else {
-            let (topics, undescribed) = describe_topics(client, &found.topics()).await?;
+            let mut missing = found.topics();
+            missing.retain(|name| !topics.contains_key(*name));
+            let (more, undescribed) = describe_topics(client, &missing).await?;
+            topics.extend(more);
             errors.extend(undescribed.iter().find(|error| !error.is_unknown_topic()).map(crate::exception::as_java));
             let owners = found.owners(&topics);
             errors.extend(owners.omission.map(|reason| found.group.unknown_assignment(reason).to_string()));
-            let ends = end_offsets(client, &owners, &topics).await?;
+            let ends = end_offsets(&ends, &owners, &topics).await?;
             offsets(client, found, &owners, &ends, verbose).await?;
         }
     }
     errors.iter().for_each(|error| print_error(error));
     if errors.is_empty() { Ok(()) } else { Err(CliError::Reported) }
+}
+
+/// The topics of all groups that can be described, and the end offsets of the groups' partitions.
+async fn prefetch<'a>(client: &'a Client, groups: &[Found]) -> Result<(Topics, Bulk<'a>), ClientError> {
+    let (topics, _) = describe_topics(client, &groups.iter().flat_map(Found::topics).collect()).await?;
+    let mut lookups = Lookups::new();
+    for found in groups {
+        for (name, owned) in found.owners(&topics).by_topic {
+            lookups
+                .extend(with_leader(&topics, name, &owned).into_iter().map(|index| ((name.to_owned(), index), LATEST)));
+        }
+    }
+    let ends = Bulk::request(client, &topics, &lookups).await;
+    Ok((topics, ends))
+}
+
+/// Those of a group's partitions in one topic that exist and have a leader.
+fn with_leader(topics: &Topics, name: &str, owned: &BTreeMap<i32, Option<usize>>) -> Vec<i32> {
+    let Some(topic) = topics.get(name) else { return Vec::new() };
+    owned.keys().copied().filter(|&index| topic.leader(index).is_ok()).collect()
 }
 
 fn warn_about_state(Group { group, state, .. }: &Group) {
@@ -89,7 +116,7 @@ fn count(member: &Member) -> usize {
     member.partitions.values().map(Vec::len).sum()
 }
 
-async fn state(client: &Client, group: &Group, verbose: bool) -> Result<(), CliError> {
+async fn state(client: &Client, Found { group, coordinator: node, .. }: &Found, verbose: bool) -> Result<(), CliError> {
     const COLUMNS: &[Column] = &[
         GROUP,
         ("COORDINATOR (ID)", 25, true),
@@ -99,7 +126,7 @@ async fn state(client: &Client, group: &Group, verbose: bool) -> Result<(), CliE
         ("TARGET-ASSIGNMENT-EPOCH", 25, false),
         ("#MEMBERS", 0, false),
     ];
-    let (node, coordinator) = client.reach_coordinator(&group.group, false).await?;
+    let coordinator = client.broker(*node).await?;
     let cells = vec![
         group.group.clone(),
         format!("{}  ({node})", coordinator.address()),
@@ -204,17 +231,11 @@ async fn offsets(
 }
 
 /// The end offsets of a group's partitions, except those that are deleted or have no leader.
-async fn end_offsets(
-    client: &Client,
-    owners: &Owners<'_>,
-    topics: &BTreeMap<String, Topic>,
-) -> Result<Offsets, ClientError> {
+async fn end_offsets(bulk: &Bulk<'_>, owners: &Owners<'_>, topics: &Topics) -> Result<Offsets, ClientError> {
     let mut ends = Offsets::new();
     for (&name, owned) in &owners.by_topic {
-        let Some(topic) = topics.get(name) else { continue };
-        let wanted: Vec<_> = owned.keys().filter(|&&it| topic.leader(it).is_ok()).map(|&it| (it, LATEST)).collect();
-        let found = client.list_offsets(&topic.name, &wanted, READ_UNCOMMITTED).await?;
-        ends.extend(found.into_iter().map(|(index, end)| ((topic.name.clone(), index), end)));
+        let found = bulk.in_topic(name, &with_leader(topics, name, owned), LATEST).await?;
+        ends.extend(found.into_iter().map(|(index, end)| ((name.to_owned(), index), end)));
     }
     Ok(ends)
 }

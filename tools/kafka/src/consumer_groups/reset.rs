@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use jackdaw_admin::groups::find;
 use jackdaw_admin::groups::reset::{self, Change, Plan};
 use jackdaw_client::consumer::start::{self, Start};
 use jackdaw_client::escape::abbreviate;
@@ -13,7 +14,7 @@ use jackdaw_terminal::input_file;
 use jackdaw_terminal::output::CliError;
 use jiff::{Span, SpanRelativeTo};
 
-use super::{find_consumers, partitions, print_rows, report, row, selected, width};
+use super::{consumers, partitions, print_rows, report, row, selected, width};
 use crate::options::{Flag, Options, usage};
 use crate::printing::{joined, print, print_error};
 
@@ -53,9 +54,11 @@ pub(super) async fn reset(client: &Client, options: &Options) -> Result<(), CliE
         print_error("WARN: No action will be performed as the --execute option is missing.");
     }
     let mut plans = Vec::new();
-    for group in groups {
+    let groups: Vec<String> = groups.into_iter().collect();
+    let all_found = find::find_each(client, &groups).await;
+    for (group, found) in groups.into_iter().zip(all_found) {
         // Offsets may be set before the first member joins.
-        let found = find_consumers(client, &group).await?.unwrap_or_default();
+        let found = consumers(&group, found)?.unwrap_or_default();
         if !matches!(found.group.state.as_str(), "" | "Empty" | "Dead") {
             let state = &found.group.state;
             report(&format!(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use futures_util::{StreamExt, stream};
 use jackdaw_admin::members;
 use jackdaw_admin::topics::id_text;
-use jackdaw_client::{Client, ClientError, Partition, Topic, topic_name};
+use jackdaw_client::{Client, ClientError, Partition, RESOURCE_TOPIC, Topic, topic_name};
 use jackdaw_protocol::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use jackdaw_protocol::messages::{BrokerId, DescribeTopicPartitionsRequest};
 use jackdaw_terminal::output::CliError;
@@ -19,7 +19,6 @@ pub(super) const FILTERS: &[&str] =
 
 /// Kafka's number for the source of a config that is not set anywhere.
 const SOURCE_DEFAULT: i8 = 5;
-const REQUESTS_IN_FLIGHT: usize = 32;
 
 type ByPartition<T> = BTreeMap<(String, i32), T>;
 
@@ -33,8 +32,8 @@ pub(super) async fn describe(client: &Client, options: &Options, topics: &[Topic
     let (reassignments, eligible) = (reassignments(client).await, eligible(client, options, topics).await?);
     let is_filtered = FILTERS.iter().any(|flag| options.has(flag));
     let only_overrides = options.has("topics-with-overrides");
-    let requests = topics.iter().map(|topic| async move { (topic, client.topic_configs(&topic.name, None).await) });
-    let mut described = stream::iter(requests).buffered(REQUESTS_IN_FLIGHT);
+    let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+    let mut described = stream::iter(topics).zip(client.configs_of_each(RESOURCE_TOPIC, &names, None, false));
     while let Some((topic, configs)) = described.next().await {
         let (name, configs) = (&topic.name, configs?);
         let factor = |index: i32, partition: &Partition| {

@@ -254,16 +254,5 @@ impl Driver {
 async fn describe(client: &Client, places: &Places) -> BTreeMap<String, Result<Topic, ClientError>> {
     let mut names: Vec<&str> = places.keys().map(|(name, _)| name.as_str()).collect();
     names.dedup();
-    // The combined request does not attribute its errors, so the missing topics are requested again one by one.
-    let mut found = if names.len() > 1 { client.topics_named(&names).await } else { Ok(Default::default()) };
-    let mut topics = BTreeMap::new();
-    for name in names {
-        let topic = match found.as_mut().map(|(found, _)| found.remove(name)) {
-            Ok(Some(topic)) => Ok(topic),
-            Ok(None) => client.topic(name).await,
-            Err(error) => Err(error.clone()),
-        };
-        topics.insert(name.to_owned(), topic);
-    }
-    topics
+    client.each_topic(&names).await
 }
