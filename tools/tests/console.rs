@@ -12,6 +12,7 @@ mod paging;
 mod process;
 mod produce;
 mod repetitions;
+mod request_counts;
 mod schemas;
 mod security;
 mod states;

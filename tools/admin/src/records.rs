@@ -210,8 +210,12 @@ fn page_of(shortlist: Shortlist, mut lanes: Vec<Lane>, wanted: &[i32], scan: &Sc
     let records = shortlist.into_records(horizon);
     let mut page = Page { is_partial: needs_more && records.len() < scan.limit, records, ..Page::default() };
     let mut next = Positions::new();
+    let mut taken = BTreeMap::<i32, usize>::new();
+    for record in &page.records {
+        *taken.entry(record.partition).or_default() += 1;
+    }
     for lane in &mut lanes {
-        lane.take(page.records.iter().filter(|record| record.partition == lane.partition).count());
+        lane.take(taken.get(&lane.partition).copied().unwrap_or(0));
         page.offsets_scanned = page.offsets_scanned.saturating_add(lane.offsets - lane.offsets_left());
         page.offsets_left = page.offsets_left.saturating_add(lane.offsets_left());
         page.undecoded += lane.undecoded();

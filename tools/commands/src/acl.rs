@@ -184,11 +184,11 @@ async fn execute(args: AclArgs) -> Result<(), CliError> {
 
 /// The rules that any of the filters finds, in order, each once.
 pub async fn find(client: &Client, filters: &[Filter]) -> Result<BTreeSet<Shown>, ClientError> {
-    let mut found = BTreeSet::new();
+    let mut found = Vec::new();
     for filter in filters {
         found.extend(each_acl(&describe(client, filter).await?).map(|(resource, acl)| Shown::read(resource, acl)));
     }
-    Ok(found)
+    Ok(found.into_iter().collect())
 }
 
 /// The ACLs that a filter matches, by resource.

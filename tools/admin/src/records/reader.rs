@@ -107,11 +107,12 @@ async fn apply(
     let has_records = |data: &PartitionData| data.records.as_ref().is_some_and(|records| !records.is_empty());
     let mut waiting = partitions.iter().filter(|data| has_records(data)).count();
     let is_empty = response.throttle_time_ms == 0 && waiting == 0;
+    let mut lanes: BTreeMap<i32, _> = lanes.iter_mut().map(|lane| (lane.partition, lane)).collect();
     for data in partitions {
         // Compressed records can use up the whole budget, so each later partition keeps its share.
         let reserve = *budget - *budget / waiting.max(1);
         waiting -= usize::from(has_records(&data));
-        let Some(lane) = lanes.iter_mut().find(|lane| lane.partition == data.partition_index) else { continue };
+        let Some(lane) = lanes.get_mut(&data.partition_index) else { continue };
         let what = format!("{topic}[{}]", data.partition_index);
         if let Err(error) = ClientError::check(what.as_str(), data.error_code, None) {
             lane.error = Some(error);

@@ -35,7 +35,7 @@ pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Que
         let query = Vec::from_iter(KEYS.iter().zip(&cells).map(|(key, value)| format!("{key}={}", value.url())));
         Row { cells, actions: vec![("Delete", format!("/security/acls/delete?{}", query.join("&")))] }
     };
-    security::page(&visit, &listing, &TAB, found.map(|all| all.iter().map(row).collect()))
+    security::page(&visit, &listing, &TAB, found.map(Vec::from_iter), &row)
 }
 
 pub(super) async fn add(change: &mut Change) -> Applied {

@@ -81,7 +81,7 @@ pub(super) async fn page(Extension(visit): Extension<Visit>, Query(listing): Que
         means: METRICS.iter().zip(&means).map(|((_, format), mean)| format(mean)).collect(),
         q: &listing.q,
         unlisted_moves: (status.moving_count + status.planned_count).saturating_sub(rows.len()),
-        moves: Table::paged(&visit, &listing, &MOVE_HEADINGS, rows),
+        moves: Table::paged(&visit, &listing, &MOVE_HEADINGS, &rows),
         unknowns: Unknowns::new(&cluster.unknown),
     };
     visit.page("Balance", &page)

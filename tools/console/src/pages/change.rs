@@ -239,7 +239,7 @@ impl Change {
         };
         // A link to another page would lose the values of a form.
         let table = match self.fields.is_empty() {
-            true => Table::paged(&self.visit, &self.listing, headings, rows),
+            true => Table::paged(&self.visit, &self.listing, headings, &rows),
             false => Table::plain(headings, rows),
         };
         self.preview = Some(Preview { effect, table, digest });

@@ -33,11 +33,11 @@ pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Que
         Err(ClientError::Unsupported { .. }) => DeletedTopics { topics: Vec::new(), unknown: Vec::new() },
         result => result?,
     };
-    let rows = deleted.topics.iter().rev().map(|topic| {
+    let newest_first: Vec<_> = deleted.topics.iter().rev().collect();
+    let table = Table::of_items(&visit, &listing, HEADINGS, &newest_first, &|topic| {
         let purge = format!("{}/{}/purge", BACK.1, topic.id);
         Row { actions: vec![("Undelete", undelete_link(&topic.id, &topic.name)), ("Purge", purge)], ..row(topic) }
     });
-    let table = Table::paged(&visit, &listing, HEADINGS, rows.collect());
     visit.page(BACK.0, &Page { q: &listing.q, undo, table, unknowns: Unknowns::new(&deleted.unknown) })
 }
 

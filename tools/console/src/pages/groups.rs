@@ -1,6 +1,7 @@
 //! The list of groups, and the deletion of one. `group` is the page of one group.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use askama::Template;
 use axum::Extension;
@@ -9,6 +10,7 @@ use jackdaw_admin::figure::Figure;
 use jackdaw_admin::groups;
 use jackdaw_admin::groups::find::has_members;
 use jackdaw_admin::groups::lag::{GroupLag, PartitionLag};
+use jackdaw_client::Client;
 use jackdaw_commands::group::delete::delete_one;
 use jackdaw_protocol::messages::MetadataRequest;
 use serde::Deserialize;
@@ -75,19 +77,24 @@ pub(super) fn link(name: &str) -> String {
 }
 
 /// The topics in which a group has an offset or an assignment.
-pub(super) fn topics_of(group: &GroupLag) -> Vec<String> {
+fn topics_of(group: &GroupLag) -> Vec<String> {
     let topics: BTreeSet<&str> = group.offsets.iter().map(|partition| &*partition.topic).collect();
     topics.into_iter().map(str::to_owned).collect()
 }
 
 pub(super) async fn describe(visit: &Visit, name: &str) -> Result<GroupLag, Problem> {
-    // Describing a group in a cluster that never had one would create __consumer_offsets.
+    let client = client_for_group(visit).await?;
+    Ok(groups::describe(&client, name).await?)
+}
+
+/// Fails in a cluster that never had a group, where describing one would create `__consumer_offsets`.
+pub(super) async fn client_for_group(visit: &Visit) -> Result<Arc<Client>, Problem> {
     let client = visit.viewer.client().await?;
     let offsets = client.unless_denied::<MetadataRequest, _>(OFFSETS_TOPIC, client.topic(OFFSETS_TOPIC)).await;
     if offsets.is_err_and(|error| error.is_unknown_topic()) {
         return Err(Problem::not_found("The cluster has no groups."));
     }
-    Ok(groups::describe(&client, name).await?)
+    Ok(client)
 }
 
 pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Query<Listing>) -> Outcome {

@@ -37,17 +37,24 @@ type Entity = BTreeMap<String, Option<String>>;
 pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Query<Listing>) -> Outcome {
     let client = visit.viewer.client().await?;
     let found = quota::quotas(&client, &[], false).await;
-    security::page(&visit, &listing, &TAB, found.map(|all| all.iter().flat_map(rows).collect()))
+    let limits = found.as_ref().map(|all| all.iter().flat_map(limits).collect());
+    security::page(&visit, &listing, &TAB, limits.map_err(Clone::clone), &row)
 }
 
-fn rows(listed: &Listed) -> Vec<Row> {
+/// One quota of an entity, with its key and its value.
+type Limit<'a> = (&'a Entity, &'a str, f64);
+
+fn limits(listed: &Listed) -> impl Iterator<Item = Limit<'_>> {
+    listed.quotas.iter().map(|(key, value)| (&listed.entity, key.as_str(), *value))
+}
+
+fn row(&(entity, key, value): &Limit<'_>) -> Row {
     // JSON distinguishes the default from an empty name and from every other name.
-    let entity = serde_json::json!(listed.entity).to_string().url();
-    let row = |(key, value): (&String, &f64)| Row {
-        cells: vec![quota::named(&names(&listed.entity)), key.clone(), limit_text(key, Some(*value))],
-        actions: vec![("Delete", format!("/security/quotas/delete?entity={entity}&key={}", key.url()))],
-    };
-    listed.quotas.iter().map(row).collect()
+    let parameter = serde_json::json!(entity).to_string().url();
+    Row {
+        cells: vec![quota::named(&names(entity)), key.to_owned(), limit_text(key, Some(value))],
+        actions: vec![("Delete", format!("/security/quotas/delete?entity={parameter}&key={}", key.url()))],
+    }
 }
 
 pub(super) async fn set(change: &mut Change) -> Applied {

@@ -81,7 +81,8 @@ pub(super) async fn submit(
 }
 
 async fn render(visit: &Visit, name: &str, fields: &Fields, plan: Option<Plan>, error: Option<String>) -> Outcome {
-    let topics = groups::topics_of(&groups::describe(visit, name).await?);
+    let client = groups::client_for_group(visit).await?;
+    let topics = jackdaw_admin::groups::topics_of(&client, name).await?;
     let preview = plan.map(|plan| {
         let changes = plan.changes.iter().map(|it| format!("{}:{}:{}", it.topic, it.partition, it.after));
         let text = changes.collect::<Vec<_>>().join(" ");

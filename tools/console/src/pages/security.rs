@@ -28,9 +28,15 @@ struct Security<'a> {
 }
 
 /// A denial is shown below the tabs, because each list needs another permission.
-pub(super) fn page(visit: &Visit, listing: &Listing, tab: &Tab, rows: Result<Vec<Row>, ClientError>) -> Outcome {
-    let (status, rows, error) = match rows {
-        Ok(rows) => (StatusCode::OK, rows, None),
+pub(super) fn page<T>(
+    visit: &Visit,
+    listing: &Listing,
+    tab: &Tab,
+    items: Result<Vec<T>, ClientError>,
+    row: &dyn Fn(&T) -> Row,
+) -> Outcome {
+    let (status, items, error) = match items {
+        Ok(items) => (StatusCode::OK, items, None),
         Err(error) if error.code() == Some(ResponseError::SecurityDisabled) => {
             let note = "The cluster has no authorizer, so it allows everything. Set authorizer.class.name to use ACLs.";
             (StatusCode::OK, Vec::new(), Some(note.to_owned()))
@@ -43,7 +49,7 @@ pub(super) fn page(visit: &Visit, listing: &Listing, tab: &Tab, rows: Result<Vec
             (problem.status, Vec::new(), Some(problem.detail))
         }
     };
-    let table = Table::paged(visit, listing, tab.headings, rows);
+    let table = Table::of_items(visit, listing, tab.headings, &items, row);
     let page = Security { tab, q: &listing.q, can_add: !visit.gate.read_only && error.is_none(), table, error };
     Ok((status, visit.page("Security", &page)?).into_response())
 }

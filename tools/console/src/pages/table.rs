@@ -1,5 +1,7 @@
 //! A table of plain text, for previews and for the lists that need no template of their own.
 
+use std::cell::OnceCell;
+
 use askama::Template;
 
 use super::listing::{Arranged, Cell, Column, Headings, Listing, Pager};
@@ -15,7 +17,7 @@ pub(super) struct Table {
     controls: Option<(Headings, Pager)>,
 }
 
-#[derive(Hash)]
+#[derive(Clone, Hash)]
 pub(super) struct Row {
     pub(super) cells: Vec<String>,
     /// The label and the URL of each change that applies to the row.
@@ -40,14 +42,27 @@ impl Table {
     }
 
     /// The requested page of the rows that match the search, in the requested order.
-    pub(super) fn paged(visit: &Visit, listing: &Listing, headings: &'static [&'static str], rows: Vec<Row>) -> Table {
+    pub(super) fn paged(visit: &Visit, listing: &Listing, headings: &'static [&'static str], rows: &[Row]) -> Table {
+        Table::of_items(visit, listing, headings, rows, &Row::clone)
+    }
+
+    /// Like [`Table::paged`], with a row for each item. Without a search or an order, it formats only the visible rows.
+    pub(super) fn of_items<T>(
+        visit: &Visit,
+        listing: &Listing,
+        headings: &'static [&'static str],
+        items: &[T],
+        row: &dyn Fn(&T) -> Row,
+    ) -> Table {
         let keys = Vec::from_iter(headings.iter().map(|heading| heading.to_lowercase()));
         let columns = Vec::from_iter(headings.iter().zip(&keys).map(|(label, key)| Column::ascending(label, key, "")));
-        let cell = |row: &Row, key: &str| {
-            let found = keys.iter().zip(&row.cells).find(|(own, _)| *own == key);
+        let cell = |(item, formatted): &(&T, OnceCell<Row>), key: &str| {
+            let found = keys.iter().zip(&formatted.get_or_init(|| row(item)).cells).find(|(own, _)| *own == key);
             Cell::text(found.map_or("", |(_, cell)| cell.as_str()))
         };
-        let Arranged { headings: links, mut rows, pager } = listing.arrange(visit, &columns, rows, cell);
+        let items = items.iter().map(|item| (item, OnceCell::new()));
+        let Arranged { headings: links, rows: visible, pager } = listing.arrange(visit, &columns, items, cell);
+        let mut rows: Vec<Row> = visible.into_iter().map(|(item, _)| row(item)).collect();
         if visit.gate.read_only {
             rows.iter_mut().for_each(|row| row.actions.clear());
         }

@@ -25,15 +25,15 @@ const TAB: Tab = Tab {
 pub(super) async fn list(Extension(visit): Extension<Visit>, Query(listing): Query<Listing>) -> Outcome {
     let client = visit.viewer.client().await?;
     let found = user::credentials(&client, None).await;
-    let row = |credentials: &[Listed]| {
+    let row = |credentials: &&[Listed]| {
         let name = &credentials[0].user;
         let link = |action: &str| format!("/security/users/{action}?name={}", name.url());
         let mechanisms = Vec::from_iter(credentials.iter().map(|it| it.mechanism.as_str())).join(", ");
         let actions = vec![("Change password", link("set")), ("Delete", link("delete"))];
         Row { cells: vec![name.clone(), mechanisms], actions }
     };
-    let rows = found.map(|all| all.chunk_by(|left, right| left.user == right.user).map(row).collect());
-    security::page(&visit, &listing, &TAB, rows)
+    let users = found.as_ref().map(|all| all.chunk_by(|left, right| left.user == right.user).collect());
+    security::page(&visit, &listing, &TAB, users.map_err(Clone::clone), &row)
 }
 
 pub(super) async fn set(change: &mut Change) -> Applied {
