@@ -133,7 +133,7 @@ fn find(dir: &Path, found: &mut Vec<Found>, outcome: &mut Outcome) -> Result<(),
         let reason = "it is the directory of a partition: add --records to print its records";
         return Err(FileError::new("list", dir)(std::io::Error::other(reason)));
     }
-    let names = files::list(dir)?;
+    let names = files::list_named(dir, &|name| name == "meta.properties" || entry::is_entry_name(name))?;
     if !names.iter().any(|it| it.name == "meta.properties") {
         return Err(FileError::new("use", dir)(std::io::Error::other(
             "it has no meta.properties, so it is not a data directory",

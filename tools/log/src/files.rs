@@ -150,11 +150,19 @@ pub struct Entry {
 
 /// What is in a directory, by name. Files that vanish meanwhile are left out.
 pub fn list(path: &Path) -> Result<Vec<Entry>, FileError> {
+    list_named(path, &|_| true)
+}
+
+/// Like [`list`] for the names that `is_wanted` accepts. It does not access the other files.
+pub(crate) fn list_named(path: &Path, is_wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Entry>, FileError> {
     let wrap = || FileError::new("list", path);
     let mut entries = Vec::new();
     for entry in std::fs::read_dir(path).map_err(wrap())? {
         let entry = entry.map_err(wrap())?;
         let name = entry.file_name().to_string_lossy().into_owned();
+        if !is_wanted(&name) {
+            continue;
+        }
         match std::fs::metadata(entry.path()) {
             Ok(meta) => entries.push(Entry { name, path: entry.path(), is_dir: meta.is_dir(), len: meta.len() }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}

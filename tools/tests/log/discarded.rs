@@ -141,3 +141,12 @@ fn directory_of_a_partition_is_printed_from_an_offset() {
     std::fs::write(dir.path().join("journal-a"), "").unwrap();
     assert!(records(&partition, &[]).expect(1).err.contains("only in the journal"));
 }
+
+#[test]
+fn the_list_does_not_access_the_directories_of_partitions() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("meta.properties"), "").unwrap();
+    // Any access to a link to itself fails.
+    std::os::unix::fs::symlink("orders-0", dir.path().join("orders-0")).unwrap();
+    assert_eq!(log(&["discarded", dir.path().to_str().unwrap()]).expect(0).out, "no discarded records\n");
+}

@@ -35,7 +35,7 @@ pub(super) fn is_partition(path: &Path) -> Result<bool, FileError> {
 
 /// Whether the data directory of this partition has a journal, which a clean shutdown removes.
 pub(super) fn has_journal(partition: &Path) -> Result<bool, FileError> {
-    Ok(files::list(&partition.join(".."))?.iter().any(|file| FileKind::of(&file.name) == FileKind::Journal))
+    Ok(!files::list_named(&partition.join(".."), &|name| FileKind::of(name) == FileKind::Journal)?.is_empty())
 }
 
 fn name_of(path: &Path) -> Result<String, FileError> {
