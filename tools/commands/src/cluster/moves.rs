@@ -372,7 +372,7 @@ async fn underway(client: &Client, moving: &BTreeMap<(String, i32), Moving<'_>>,
     let Ok(sizes) = state::sizes(client, &members, &BTreeMap::new()).await else { return 0 };
     let copied = |((topic, index), Moving { step: m, .. }): (&(String, i32), &Moving<'_>)| {
         let new = m.to.iter().filter(|id| !m.from.contains(id));
-        let bytes: u64 = new.filter_map(|id| sizes.get(&(*id, topic.clone(), *index))).sum();
+        let bytes: u64 = new.filter_map(|id| sizes.get(topic)?.get(&(*id, *index))).sum();
         bytes.min(m.bytes.unwrap_or(0))
     };
     moving.iter().map(copied).sum()

@@ -56,9 +56,9 @@ pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
     let nodes = members.brokers.iter().map(node).collect();
     let mut parts = Vec::new();
     for topic in topics.values() {
-        let name: Arc<str> = topic.name.as_str().into();
+        let (name, sizes) = (Arc::<str>::from(topic.name.as_str()), sizes.get(&topic.name));
         for (&index, partition) in &topic.partitions {
-            let of = |replica: &i32| sizes.get(&(*replica, topic.name.clone(), index)).copied();
+            let of = |replica: &i32| sizes?.get(&(*replica, index)).copied();
             let bytes = partition.replicas.iter().filter_map(of).max();
             parts.push(Part {
                 topic: name.clone(),
@@ -69,7 +69,8 @@ pub(crate) async fn layout(client: &Client) -> Result<Layout, ClientError> {
             });
         }
     }
-    let with_hidden_logs = sizes.keys().filter(|(_, topic, _)| !topics.contains_key(topic)).map(|it| it.0).collect();
+    let hidden = sizes.iter().filter(|(topic, _)| !topics.contains_key(*topic));
+    let with_hidden_logs = hidden.flat_map(|(_, sizes)| sizes.keys().map(|(broker, _)| *broker)).collect();
     Ok(Layout { with_hidden_logs, members, nodes, parts, topics, silent, moving: Vec::new() })
 }
 
@@ -105,8 +106,8 @@ fn arrive(parts: &mut [Part], ongoing: &ListPartitionReassignmentsResponse) -> V
     arrived.collect()
 }
 
-/// Bytes of a partition on a broker.
-pub(crate) type Sizes = HashMap<(i32, String, i32), u64>;
+/// The bytes of each replica, by topic, and then by broker and partition.
+pub(crate) type Sizes = HashMap<String, BTreeMap<(i32, i32), u64>>;
 
 /// What each broker holds that is there and not silent.
 pub(crate) async fn sizes(
@@ -127,9 +128,10 @@ pub(crate) async fn sizes(
             answer => answer?,
         };
         for topic in answer.results.iter().flat_map(|result| &result.topics) {
+            let sizes = sizes.entry(topic.name.to_string()).or_default();
             for partition in topic.partitions.iter().filter(|partition| !partition.is_future_key) {
                 let Ok(bytes) = u64::try_from(partition.partition_size) else { continue };
-                sizes.insert((broker.id, topic.name.to_string(), partition.partition_index), bytes);
+                sizes.insert((broker.id, partition.partition_index), bytes);
             }
         }
     }
