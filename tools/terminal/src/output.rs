@@ -187,9 +187,14 @@ fn indented(text: &str) -> String {
     text.split('\n').map(visible).collect::<Vec<_>>().join("\n  ")
 }
 
-/// Prints text that is already escaped. A reader that has exited, such as `head`, does not interrupt the command.
+/// Prints text that is already escaped.
 fn print(text: &str) -> io::Result<()> {
-    match writeln!(io::stdout(), "{text}") {
+    unless_closed(writeln!(io::stdout(), "{text}"))
+}
+
+/// A reader that has exited, such as `head`, does not interrupt the command.
+fn unless_closed(written: io::Result<()>) -> io::Result<()> {
+    match written {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written,
     }
@@ -204,7 +209,10 @@ pub fn json(value: &impl Serialize) -> Result<(), CliError> {
 /// Prints rows under headings.
 pub fn table(headings: &[&str], rows: &[Vec<String>]) -> Result<(), CliError> {
     if !io::stdout().is_terminal() || rows.iter().flatten().any(|cell| visible(cell).len() > MAX_FRAMED_CELL_BYTES) {
-        return columns(headings, rows).try_for_each(|line| print(&line)).map_err(CliError::stdout);
+        // Standard output alone would make a system call for each line.
+        let mut out = io::BufWriter::new(io::stdout().lock());
+        let written = columns(headings, rows).try_for_each(|line| writeln!(out, "{line}")).and_then(|()| out.flush());
+        return unless_closed(written).map_err(CliError::stdout);
     }
     let rows: Vec<Vec<String>> = rows.iter().map(|row| row.iter().map(|cell| visible(cell)).collect()).collect();
     print(&framed(headings, &rows, None)).map_err(CliError::stdout)
@@ -266,9 +274,14 @@ fn columns(headings: &[&str], rows: &[Vec<String>]) -> impl Iterator<Item = Stri
     let width = |column| column_width((0..=rows.len()).map(|line| cell(line, column)));
     let widths: Vec<usize> = (0..headings.len()).map(width).collect();
     (0..=rows.len()).map(move |line| {
-        let cells: Vec<String> =
-            widths.iter().enumerate().map(|(column, &width)| format!("{:<width$}", cell(line, column))).collect();
-        cells.join("  ").trim_end().to_owned()
+        let mut text = String::new();
+        for (column, &width) in widths.iter().enumerate() {
+            let cell = cell(line, column);
+            text += &cell;
+            text.extend(std::iter::repeat_n(' ', width.saturating_sub(cell.chars().count()) + 2));
+        }
+        text.truncate(text.trim_end().len());
+        text
     })
 }
 
