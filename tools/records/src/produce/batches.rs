@@ -1,13 +1,13 @@
 //! Sorts records into batches by partition, and passes the batches to their senders.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use indicatif::ProgressBar;
 use jackdaw_client::partitioner::{Sticky, partition_of_key};
-use jackdaw_client::{Client, Topic, text};
+use jackdaw_client::{Client, Topic, human, text};
 use jackdaw_protocol::messages::ProduceRequest;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_terminal::output::{self, CliError};
@@ -118,7 +118,7 @@ async fn write_chunks(
         sticky_bytes: settings.sticky_bytes,
         sticky_sent: 0,
         topic: follow(client, topic),
-        filling: HashMap::new(),
+        filling: BTreeMap::new(),
         filling_bytes: 0,
         oldest: None,
         transaction_start: None,
@@ -127,6 +127,7 @@ async fn write_chunks(
         tasks: JoinSet::new(),
         taken: 0,
         last_line: 0,
+        now_ms: None,
     };
     let mut stop = Stop::listen().map_err(CliError::io("signals"))?;
     let stopped = tokio::select! {
@@ -204,7 +205,7 @@ struct Batches {
     /// The bytes sent to the current sticky partition.
     sticky_sent: usize,
     topic: watch::Receiver<Topic>,
-    filling: HashMap<i32, Filling>,
+    filling: BTreeMap<i32, Filling>,
     filling_bytes: usize,
     /// When the oldest record in `filling` came.
     oldest: Option<Instant>,
@@ -216,6 +217,8 @@ struct Batches {
     /// Lines taken, and the number of the last one.
     taken: u64,
     last_line: u64,
+    /// The time for records without a timestamp. The clock is read again after each wait.
+    now_ms: Option<i64>,
 }
 
 impl Batches {
@@ -239,6 +242,7 @@ impl Batches {
                     None => return Ok(()),
                     Some(chunk) => {
                         let Chunk { lines, position } = chunk?;
+                        self.now_ms = None;
                         for line in lines {
                             self.take(line).await;
                             if self.is_synchronous {
@@ -285,7 +289,7 @@ impl Batches {
             .or_insert_with(|| Filling { builder: BatchBuilder::new(codec), lines: Vec::new() });
         let headers: Vec<(&str, Option<&[u8]>)> =
             input.headers.iter().map(|(key, value)| (key.as_str(), value.as_deref())).collect();
-        let timestamp = input.timestamp.unwrap_or_else(|| jiff::Timestamp::now().as_millisecond());
+        let timestamp = input.timestamp.unwrap_or_else(|| *self.now_ms.get_or_insert_with(human::now_ms));
         filling.builder.push(timestamp, input.key.as_deref(), input.value.as_deref(), &headers);
         filling.lines.push(line.number);
         self.filling_bytes += size;
@@ -341,6 +345,7 @@ impl Batches {
     /// here.
     async fn seal(&mut self, partition: i32) {
         let Some(size) = self.filling.get(&partition).map(|filling| filling.builder.size()) else { return };
+        self.now_ms = None;
         // Neither the semaphore nor the channel is ever closed on the other side.
         let budget = Arc::clone(&self.budget).acquire_many_owned(size.min(SENDING_BYTES) as u32).await;
         let sender = self.sender(partition).clone();

@@ -95,8 +95,9 @@ pub(super) fn read_lines(
     let mut number = 0;
     let mut position = 0;
     let mut has_warned = false;
+    let mut lines_per_chunk = 0;
     loop {
-        let mut lines = Vec::new();
+        let mut lines = Vec::with_capacity(lines_per_chunk);
         let mut bytes = 0;
         let end = loop {
             let line = match next_line(&mut input, number + 1) {
@@ -135,6 +136,7 @@ pub(super) fn read_lines(
                 break None;
             }
         };
+        lines_per_chunk = lines.len().next_power_of_two();
         // The lines read before an error are good.
         if !lines.is_empty() && chunks.blocking_send(Ok(Chunk { lines, position })).is_err() {
             return;
@@ -223,11 +225,11 @@ pub(super) fn parse(
         Layout::Value => Input { value: Some(line), ..Input::default() },
         Layout::Keyed(delimiter) => match find(&line, delimiter.as_bytes()) {
             None => Input { value: Some(line), ..Input::default() },
-            Some(at) => Input {
-                key: Some(line[..at].to_vec()),
-                value: Some(line[at + delimiter.len()..].to_vec()),
-                ..Input::default()
-            },
+            Some(at) => {
+                let key = line[..at].to_vec();
+                line.drain(..at + delimiter.len());
+                Input { key: Some(key), value: Some(line), ..Input::default() }
+            }
         },
         Layout::Json => json(&line, &mut schemas)?,
     };
@@ -252,7 +254,8 @@ pub(super) fn parse(
 
 /// The position of the first `delimiter`, which must not be empty.
 pub fn find(line: &[u8], delimiter: &[u8]) -> Option<usize> {
-    line.windows(delimiter.len()).position(|window| window == delimiter)
+    // Comparing the first byte saves a call of memcmp at nearly every position.
+    line.windows(delimiter.len()).position(|window| window[0] == delimiter[0] && window == delimiter)
 }
 
 /// The longest part of a wrong value that an error repeats, in characters.
