@@ -22,7 +22,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
-use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use jackdaw_commands::{
     acl, apply, broker, client_list, config, doctor, feature, group, log_dir, mirror, quota, schema, token, topic, txn,
     user, zookeeper_bridge,
@@ -44,39 +44,56 @@ struct Cli {
     command: Command,
 }
 
-#[derive(Subcommand, Debug)]
-enum Command {
-    Serve(serve::ServeArgs),
-    Dev(dev::DevArgs),
-    Console(jackdaw_console::ConsoleArgs),
-    Profile(profile::ProfileArgs),
-    Topic(topic::TopicArgs),
-    Apply(apply::ApplyArgs),
-    Export(apply::export::ExportArgs),
-    Produce(produce::ProduceArgs),
-    Consume(consume::ConsumeArgs),
-    Schema(schema::SchemaArgs),
-    Group(group::GroupArgs),
-    Config(config::ConfigArgs),
-    Acl(acl::AclArgs),
-    Quota(quota::QuotaArgs),
-    User(user::UserArgs),
-    Token(token::TokenArgs),
-    Txn(txn::TxnArgs),
-    Broker(broker::BrokerArgs),
-    LogDir(log_dir::LogDirArgs),
-    Cluster(cluster::ClusterArgs),
-    Feature(feature::FeatureArgs),
-    Mirror(mirror::MirrorArgs),
-    Client(client_list::ClientArgs),
-    Doctor(doctor::DoctorArgs),
-    Top(top::TopArgs),
-    Log(log::LogArgs),
-    ZookeeperBridge(zookeeper_bridge::BridgeArgs),
-    Bench(jackdaw_bench::BenchArgs),
-    Chaos(jackdaw_chaos::ChaosArgs),
-    Completion(shell::CompletionArgs),
-    Man(shell::ManArgs),
+/// Defines [`Command`], and a way to define only one of its commands.
+macro_rules! commands {
+    ($($name:literal => $variant:ident($args:ty),)*) => {
+        #[derive(Subcommand, Debug)]
+        enum Command {
+            $(#[command(name = $name)] $variant($args),)*
+        }
+
+        /// The definition of the command with this name.
+        fn subcommand(name: &str) -> Option<clap::Command> {
+            match name {
+                $($name => Some(<$args>::augment_args(clap::Command::new($name))),)*
+                _ => None,
+            }
+        }
+    };
+}
+
+commands! {
+    "serve" => Serve(serve::ServeArgs),
+    "dev" => Dev(dev::DevArgs),
+    "console" => Console(jackdaw_console::ConsoleArgs),
+    "profile" => Profile(profile::ProfileArgs),
+    "topic" => Topic(topic::TopicArgs),
+    "apply" => Apply(apply::ApplyArgs),
+    "export" => Export(apply::export::ExportArgs),
+    "produce" => Produce(produce::ProduceArgs),
+    "consume" => Consume(consume::ConsumeArgs),
+    "schema" => Schema(schema::SchemaArgs),
+    "group" => Group(group::GroupArgs),
+    "config" => Config(config::ConfigArgs),
+    "acl" => Acl(acl::AclArgs),
+    "quota" => Quota(quota::QuotaArgs),
+    "user" => User(user::UserArgs),
+    "token" => Token(token::TokenArgs),
+    "txn" => Txn(txn::TxnArgs),
+    "broker" => Broker(broker::BrokerArgs),
+    "log-dir" => LogDir(log_dir::LogDirArgs),
+    "cluster" => Cluster(cluster::ClusterArgs),
+    "feature" => Feature(feature::FeatureArgs),
+    "mirror" => Mirror(mirror::MirrorArgs),
+    "client" => Client(client_list::ClientArgs),
+    "doctor" => Doctor(doctor::DoctorArgs),
+    "top" => Top(top::TopArgs),
+    "log" => Log(log::LogArgs),
+    "zookeeper-bridge" => ZookeeperBridge(zookeeper_bridge::BridgeArgs),
+    "bench" => Bench(jackdaw_bench::BenchArgs),
+    "chaos" => Chaos(jackdaw_chaos::ChaosArgs),
+    "completion" => Completion(shell::CompletionArgs),
+    "man" => Man(shell::ManArgs),
 }
 
 /// The definition of the command line, for tests of suggested commands.
@@ -84,9 +101,15 @@ pub fn command() -> clap::Command {
     help::group_commands(Cli::command().mut_subcommands(profile::select::add_option))
 }
 
+/// The part of [`command`] that these arguments need. Defining all commands would take a third of a short command's time.
+fn command_for(arguments: &[OsString]) -> clap::Command {
+    let named = arguments.get(1).and_then(|name| subcommand(name.to_str()?)).map(profile::select::add_option);
+    named.map_or_else(command, |named| clap::Command::new(env!("CARGO_PKG_NAME")).subcommand(named))
+}
+
 /// Parses the arguments, with the options of their profile. Exits for a syntax error, or after printing help.
 fn parse(arguments: Vec<OsString>) -> Result<Command, output::CliError> {
-    let mut root = command();
+    let mut root = command_for(&arguments);
     let mut arguments = spellings::normalize(&root, arguments);
     let mut matches = root.try_get_matches_from_mut(&arguments).unwrap_or_else(|error| {
         let words: Vec<&str> = arguments.iter().skip(1).filter_map(|word| word.to_str()).collect();
@@ -96,7 +119,7 @@ fn parse(arguments: Vec<OsString>) -> Result<Command, output::CliError> {
     let options = named.map(|(command, own)| profile::select::apply(command, own)).transpose()?.unwrap_or_default();
     if !options.is_empty() {
         arguments.splice(2..2, options);
-        matches = command().get_matches_from(arguments);
+        matches = command_for(&arguments).get_matches_from(arguments);
     }
     Ok(Cli::from_arg_matches_mut(&mut matches).unwrap_or_else(|error| error.format(&mut root).exit()).command)
 }
