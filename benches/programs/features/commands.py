@@ -61,8 +61,12 @@ def command(
     stdin: str = os.devnull,
     codes: Sequence[int] = (0,),
     lines: str = "0",
+    inputs: Sequence[str] = (),
 ) -> Step:
-    """`before` and `after` are not timed; `LINE > FILE` saves an output. The command must print at least `lines`."""
+    """`before` and `after` are not timed; `LINE > FILE` saves an output. The command must print at least `lines`.
+
+    `inputs` are the files that it reads, which count like its arguments and its standard input.
+    """
     row, entry = f"command {name}", name.split(":")[0]
     own = f"{entry} {arguments}"
     kafka = kafka or (own if entry.startswith("kafka-") else "")
@@ -83,6 +87,7 @@ def command(
         for line in filter(None, timed):
             output = stage.command(row, line.format_map(values), stdin, codes)
             expect(output.count("\n") >= int(lines.format_map(values)), f"{lines.format_map(values)} lines of output")
+        stage.samples[row, stage.system][-1].payload += sum((stage.directory / it).stat().st_size for it in inputs)
         untimed(after)
 
     return Step([row], run, on_kafka=bool(kafka))
@@ -164,7 +169,7 @@ READS = [
     command("config get: the broker", "--broker 1"),
     command("feature list", kafka=f"kafka-features {B} describe"),
     command("export"),
-    command("apply: nothing to change", "all.yaml", before=["export > all.yaml"]),
+    command("apply: nothing to change", "all.yaml", before=["export > all.yaml"], inputs=["all.yaml"]),
     diagnosis("doctor"),
     command("top", "--once"),
     command("client list"),
@@ -191,10 +196,12 @@ READS = [
     command("kafka-metadata-quorum", f"{B} describe --replication"),
     command("kafka-features", f"{B} describe"),
     command("kafka-leader-election: none needed", f"{B} --election-type preferred --all-topic-partitions"),
-    command("kafka-delete-records: nothing to delete", f"{B} --offset-json-file trim.json"),
+    command("kafka-delete-records: nothing to delete", f"{B} --offset-json-file trim.json", inputs=["trim.json"]),
     command("kafka-log-dirs", f"{B} --describe"),
     command(
-        "kafka-reassign-partitions: verify", f"{B} --verify --preserve-throttles --reassignment-json-file plan.json"
+        "kafka-reassign-partitions: verify",
+        f"{B} --verify --preserve-throttles --reassignment-json-file plan.json",
+        inputs=["plan.json"],
     ),
     command("kafka-storage", "random-uuid"),
 ]
@@ -241,7 +248,7 @@ WRITES = [
         "{new} wide --offset beginning --yes",
         f"{GROUPS} --reset-offsets --group {{new}} --topic wide --to-earliest --execute",
     ),
-    command("group import", "{new} offsets --yes", before=["group export wide-readers > offsets"]),
+    command("group import", "{new} offsets --yes", before=["group export wide-readers > offsets"], inputs=["offsets"]),
     command("group delete-offsets", "{new} wide --yes", before=[JOIN]),
     command("group delete", "{new} --yes", before=["group reset {new} small --offset beginning --yes"]),
     command("schema register", "{new} deep.avsc"),
