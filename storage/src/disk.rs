@@ -506,6 +506,13 @@ impl Disk {
         Ok(entries)
     }
 
+    /// [`Disk::list`] with only the names, which needs no system call for each entry.
+    pub(crate) fn names(&self, path: &Path) -> Result<Vec<String>, StorageError> {
+        let name = |entry: io::Result<fs::DirEntry>| entry.map(|it| it.file_name().into_string().ok()).transpose();
+        let names = fs::read_dir(path).and_then(|entries| entries.filter_map(name).collect());
+        names.map_err(|e| StorageError::io("list", path, e))
+    }
+
     /// Whether `path` exists. Only NotFound means that it does not: any other error is returned.
     pub(crate) fn exists(&self, path: &Path) -> Result<bool, StorageError> {
         // The creation of a log begins with this.

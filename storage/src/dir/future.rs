@@ -246,10 +246,10 @@ fn check_free(to: &Shared, source: &Log) -> Result<(), StorageError> {
 /// Discards the copies of interrupted moves. Their sources are complete, because a copy is renamed before it takes over.
 pub(super) fn remove_unfinished(shared: &Shared) -> Result<InterruptedMoves, OpenError> {
     let (disk, mut moves) = (&shared.disk, InterruptedMoves::default());
-    for entry in disk.list(disk.root())?.into_iter().filter(|entry| entry.is_dir) {
-        let Some(name) = entry.name.strip_suffix(FUTURE) else { continue };
+    for directory in disk.directories()? {
+        let Some(name) = directory.strip_suffix(FUTURE) else { continue };
         let partition = name.rsplit_once('.').and_then(|(name, _)| partition_of(name));
-        let path = disk.root().join(&entry.name);
+        let path = disk.root().join(&directory);
         let copy_id = read_copy_id(disk, &path).map_or(0, |(id, _)| id);
         discard_unfinished_move(disk, &shared.discarded, &path, partition.unwrap_or((name, 0)))?;
         if let Some(key) = partition.map(|(topic, partition)| (topic.to_owned(), partition)) {

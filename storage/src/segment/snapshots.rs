@@ -84,8 +84,7 @@ pub(crate) fn replay_producers(
 }
 
 fn snapshot_offsets(disk: &Disk, path: &Path) -> Result<Vec<i64>, StorageError> {
-    let names = disk.list(path)?;
-    Ok(names.iter().filter_map(|e| base_of(&e.name, "snapshot")).collect())
+    Ok(disk.names(path)?.iter().filter_map(|name| base_of(name, "snapshot")).collect())
 }
 
 /// Removes the snapshots above the log end offset, which describe truncated records.
@@ -108,7 +107,7 @@ pub(crate) fn remove_stray_snapshots(
     let offsets = snapshot_offsets(disk, path)?;
     let newest = offsets.iter().max().copied().filter(|_| clean);
     for offset in offsets {
-        if Some(offset) != newest && !segments.iter().any(|s| s.base() == offset) {
+        if Some(offset) != newest && segments.binary_search_by_key(&offset, |segment| segment.base()).is_err() {
             disk.remove_file(&path.join(file_name(offset, "snapshot")))?;
         }
     }
