@@ -7,7 +7,7 @@
 //! | with 4 MiB of new bytes; the oldest, if all have 64 MiB | Recovery would read more, and writers would be held back (`backlog`). |
 //! | when it has rolled | The flush seals the segment, and frees its descriptor and its indexes. |
 //! | when the journal fills up, if it changed before a file was closed | That file can then be reused. |
-//! | when descriptors are short, if it holds one | Only a flush lets it be closed. |
+//! | when descriptors are short, if it holds one | Only a flush lets it be closed, and writers that need another one are held back. |
 //!
 //! Logs are flushed in groups, as background work unless writers or the journal wait for them.
 //!

@@ -437,33 +437,16 @@ impl LogDir {
         self.shared.disk.begin_close();
         let logs: Vec<_> =
             self.logs().into_iter().filter(|log| log.quarantine().is_none() && !log.is_moved()).collect();
-        let mut unsynced = Vec::new();
-        let mut no_space = None;
-        for log in &logs {
-            match log.write_for_close() {
-                Ok(files) => unsynced.extend(files),
-                Err(error) if error.is_full_disk() => no_space = Some(error),
-                Err(error) => return Err(error),
-            }
+        let (disk, mut no_space) = (&self.shared.disk, None);
+        for batch in logs.chunks(disk.files.batch_size()) {
+            self.close_logs(batch, &mut no_space)?;
         }
-        let dirty: Vec<_> = logs.iter().filter(|log| log.needs_flush()).cloned().collect();
-        for (_, result) in self.flush_many(&dirty) {
-            result?;
-        }
-        let disk = &self.shared.disk;
         self.shared.journal.close(disk, &|logs| self.shared.flush_named(logs))?;
-        if dirty.iter().any(|log| log.needs_flush()) {
+        if logs.iter().any(|log| log.needs_flush()) {
             // The records are synced, but a file did not fit, so the recovery point is below the log end. After a clean shutdown,
             // startup would treat that difference as corruption.
             let full = std::io::ErrorKind::StorageFull.into();
             no_space.get_or_insert_with(|| StorageError::io("write all of", disk.root(), full));
-        }
-        if disk.syncs_together(dirty.len(), SYNC_TOGETHER_MIN) {
-            // The flush above has synced the whole file system, including the `unsynced` files.
-        } else if disk.syncs_together(unsynced.len(), SYNC_TOGETHER_MIN) {
-            self.shared.disk.sync_file_system()?;
-        } else {
-            unsynced.iter().try_for_each(|path| self.shared.disk.sync_path(path))?;
         }
         if self.logs().iter().any(|log| log.stored.recovery_point() < 0) {
             disk.checkpoint_due.store(true, Ordering::SeqCst); // the next startup compares the checkpoint's log count with the directory
@@ -485,6 +468,28 @@ impl LogDir {
         write_closed_index(&self.shared, &logs, self.threads)?;
         self.shared.write_known_times(&logs);
         self.shared.disk.sync_dir(root)
+    }
+
+    /// Writes and syncs the files of these logs, each of which may hold a descriptor meanwhile. A file that does not fit sets `no_space`.
+    fn close_logs(&self, logs: &[Arc<Log>], no_space: &mut Option<StorageError>) -> Result<(), StorageError> {
+        let (disk, mut unsynced) = (&self.shared.disk, Vec::new());
+        for log in logs {
+            match log.write_for_close() {
+                Ok(files) => unsynced.extend(files),
+                Err(error) if error.is_full_disk() => *no_space = Some(error),
+                Err(error) => return Err(error),
+            }
+        }
+        let dirty: Vec<_> = logs.iter().filter(|log| log.needs_flush()).cloned().collect();
+        self.flush_many(&dirty).into_iter().try_for_each(|(_, result)| result.map(drop))?;
+        if disk.syncs_together(dirty.len(), SYNC_TOGETHER_MIN) {
+            // The flush has synced the whole file system, including the `unsynced` files.
+            Ok(())
+        } else if disk.syncs_together(unsynced.len(), SYNC_TOGETHER_MIN) {
+            disk.sync_file_system()
+        } else {
+            unsynced.iter().try_for_each(|path| disk.sync_path(path))
+        }
     }
 
     /// Dequeues a log with sealed segments that may lack a key sketch (an estimate of their distinct keys), for

@@ -137,8 +137,12 @@ impl LogDir {
             self.logs().iter().for_each(|log| drop(log.sync_open_files()));
             files.evict_where(|_| true);
         }
-        if files.is_over() {
+        let shrink = || {
             files.shrink();
+            disk.pacer().inspect(|pacer| pacer.resume_writers());
+        };
+        if files.is_over() {
+            shrink();
         }
         if !files.is_over() {
             return;
@@ -151,8 +155,10 @@ impl LogDir {
                  allows; raise the hard limit (LimitNOFILE, ulimit -Hn)"
             );
         }
-        // A disk failure is reported where it is detected, and the logs stay in the flush queue.
-        drop(flush_in_groups(disk, &dirty, Work::Flush));
-        files.shrink();
+        for batch in dirty.chunks(files.batch_size()) {
+            // A disk failure is reported where it is detected, and the logs stay in the flush queue.
+            drop(flush_in_groups(disk, batch, Work::Flush));
+            shrink();
+        }
     }
 }

@@ -33,12 +33,16 @@ pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), Stor
 }
 
 pub(super) fn flush_in_groups(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
-    let groups = logs.chunks(GROUP_LOGS).enumerate().flat_map(|(number, group)| {
+    in_batches(logs, GROUP_LOGS, |group| {
         // The flush meets the errors again.
         write_back(disk, group, work);
-        flush_written(group).into_iter().map(move |(at, result)| (number * GROUP_LOGS + at, result))
-    });
-    groups.collect()
+        flush_written(group)
+    })
+}
+
+fn in_batches(logs: &[Arc<Log>], size: usize, flush: impl Fn(&[Arc<Log>]) -> Flushed) -> Flushed {
+    let results = |(number, batch)| flush(batch).into_iter().map(move |(at, result)| (number * size + at, result));
+    logs.chunks(size).enumerate().flat_map(results).collect()
 }
 
 /// Writes back the files of a group, and returns the logs for which that failed. A sync also writes what was appended meanwhile, so
@@ -98,17 +102,20 @@ pub(super) fn flush_many(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     flush_together(disk, logs)
 }
 
-/// Flushes the logs with one `syncfs`, or in groups if this kernel's `syncfs` does not report errors.
+/// Flushes the logs with one `syncfs`, or in groups if this kernel's `syncfs` does not report errors. Each log holds a descriptor
+/// during its flush, so more logs than the budget allows take several.
 pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
     if !disk.syncs_together(logs.len(), 0) {
         return flush_in_groups(disk, logs, Work::Flush);
     }
-    flush_with(logs.iter().map(|log| &**log).enumerate().collect(), Scope::All, |staged| {
-        disk.sync_file_system()?;
-        if commit_epochs(staged)? {
+    in_batches(logs, disk.files.batch_size(), |batch| {
+        flush_with(batch.iter().map(|log| &**log).enumerate().collect(), Scope::All, |staged| {
             disk.sync_file_system()?;
-        }
-        FlushJob::list_new_logs(staged.iter().map(|(_, job, _)| job))
+            if commit_epochs(staged)? {
+                disk.sync_file_system()?;
+            }
+            FlushJob::list_new_logs(staged.iter().map(|(_, job, _)| job))
+        })
     })
 }
 

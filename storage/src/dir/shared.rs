@@ -384,6 +384,10 @@ impl Directory for Shared {
         self.checkpointer.is_held_back(log.topic())
     }
 
+    fn wake_checkpointer(&self) {
+        self.checkpointer.wake();
+    }
+
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError) {
         self.add_damage(log, offset, error);
     }

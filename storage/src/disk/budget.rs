@@ -62,6 +62,8 @@ pub(crate) struct Lease {
 /// The most slots that one admission scans. If most are pinned, the budget is exceeded until a caller of [`Budget::is_over`]
 /// syncs them.
 const SWEEP_MAX: usize = 64;
+/// Smaller batches would share too few syncs.
+const BATCH_MIN: usize = 64;
 
 impl<T> Budget<T> {
     pub(crate) fn new(limit: usize) -> Budget<T> {
@@ -98,6 +100,17 @@ impl<T> Budget<T> {
     /// Whether more is held than allowed, because too much of it is pinned.
     pub(crate) fn is_over(&self) -> bool {
         self.len.load(Ordering::Relaxed) + self.leased() > self.limit
+    }
+
+    /// Whether it is so far over its limit that nothing more should be pinned.
+    #[inline]
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.len.load(Ordering::Relaxed).saturating_sub(self.limit) > self.limit / 4
+    }
+
+    /// How many resources one operation may hold at once. Work on more logs proceeds in such batches.
+    pub(crate) fn batch_size(&self) -> usize {
+        (self.limit / 8).max(BATCH_MIN)
     }
 
     /// Evicts down to the limit after slots were unpinned.

@@ -31,6 +31,9 @@ pub(crate) trait Directory: Send + Sync {
     fn count_roll(&self, log: &Log);
     /// See [`Log::is_held_back`].
     fn is_held_back(&self, log: &Log) -> bool;
+
+    /// Has the checkpointer run now.
+    fn wake_checkpointer(&self);
     /// Reports that a read found corruption at `offset`.
     fn note_damage(&self, log: &Log, offset: i64, error: &StorageError);
     /// The offset below which the log has been compacted; `None` if it was never compacted.

@@ -90,10 +90,21 @@ impl Log {
         self.shared.upgrade().inspect(|shared| shared.count_roll(self));
     }
 
-    /// Whether the log's topic is so far ahead of the disk that this log's writers must wait, until [`crate::Pacer::resume_writers`].
-    /// Appends themselves never wait for this.
+    /// Whether this log's writers must wait for the disk, until [`crate::Pacer::resume_writers`]. Appends themselves never wait for this.
     #[inline]
     pub fn is_held_back(&self) -> bool {
+        self.is_ahead_of_disk() || (self.disk.files.is_exhausted() && self.awaits_descriptor())
+    }
+
+    /// Whether a write would keep one more file open. The checkpointer is then woken, to sync and close others.
+    #[cold]
+    fn awaits_descriptor(&self) -> bool {
+        let awaits = self.dirty_file().is_none() && self.check_writable().is_ok();
+        awaits && self.shared.upgrade().inspect(|shared| shared.wake_checkpointer()).is_some()
+    }
+
+    #[inline]
+    fn is_ahead_of_disk(&self) -> bool {
         self.disk.holds_back.load(Ordering::Relaxed)
             && reported(self.backlog.load(Ordering::Relaxed)) > 0
             && self.check_writable().is_ok()

@@ -227,6 +227,55 @@ fn flushes_succeed_again_after_emfile_because_the_checkpointer_closes_files() {
     }
 }
 
+/// Opens a directory in a process that has descriptors for 120 segments, and a budget of 40.
+fn open_with_few_descriptors(root: &Path) -> LogDir {
+    open_with(root, &LogConfig::default(), |options| {
+        options.faults = Some(Arc::new(FewDescriptors(root.to_owned(), 120)));
+        options.descriptor_budget = 40;
+    })
+}
+
+/// Leaves 200 logs with an unsynced record each, as a killed broker does.
+fn leave_unsynced_logs(root: &Path) {
+    let dir = open(root, &LogConfig::default());
+    for partition in 0..200 {
+        append(&dir.create("many", Uuid::nil(), partition, LogConfig::default()).unwrap(), &batch(&["a"])).unwrap();
+    }
+}
+
+#[test]
+fn recovery_syncs_more_logs_than_there_are_descriptors() {
+    let temp = fast_temp();
+    leave_unsynced_logs(temp.path());
+    let dir = open_with_few_descriptors(temp.path());
+    dir.finish_recovery().unwrap();
+    assert!(dir.logs().iter().all(|log| log.flushed_offset() == 1));
+}
+
+#[test]
+fn shutdown_syncs_more_logs_than_there_are_descriptors() {
+    let temp = fast_temp();
+    leave_unsynced_logs(temp.path());
+    open_with_few_descriptors(temp.path()).close().unwrap();
+    let dir = open(temp.path(), &LogConfig::default());
+    assert_eq!(dir.logs().iter().filter(|log| log.flushed_offset() == 1).count(), 200);
+}
+
+#[test]
+fn writers_of_more_logs_than_there_are_descriptors_wait_instead_of_failing() {
+    let temp = fast_temp();
+    let dir = open_with_few_descriptors(temp.path());
+    for partition in 0..200 {
+        let log = dir.create("many", Uuid::nil(), partition, LogConfig::default()).unwrap();
+        if log.is_held_back() {
+            dir.run_checkpointer().unwrap();
+            assert!(!log.is_held_back());
+        }
+        append(&log, &batch(&["a"])).unwrap();
+        assert!(!log.is_held_back(), "a log with an open file needs no other");
+    }
+}
+
 #[test]
 fn a_large_time_index_is_sparse_and_finds_every_record() {
     const BATCHES: i64 = 9_000;
