@@ -3,6 +3,9 @@
 //! Version notes: 1 adds sources and synonyms (KIP-226), 3 adds types and documentation (KIP-569), 4 is flexible.
 //! Version 0 reports only whether a value is the default.
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+
 use jackdaw_broker_core::config::describe::{self, Entry, Source};
 use jackdaw_broker_core::controller::size_rule;
 use jackdaw_broker_core::metadata::names;
@@ -26,6 +29,11 @@ pub(super) const ENTRY_BYTES: usize = 192;
 impl Handler for DescribeConfigsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<DescribeConfigsResponse> {
         let (synonyms, documentation) = (self.include_synonyms, self.include_documentation);
+        let (config, none) = (ctx.broker.config(), BTreeMap::new());
+        let to_wire = |entry| wire(entry, synonyms, documentation, ctx.api_version);
+        // Topics and groups differ only in their overrides, so the rest is described once.
+        let topic_defaults = LazyCell::new(|| Vec::from_iter(describe::topic(&none, &config).into_iter().map(to_wire)));
+        let group_defaults = LazyCell::new(|| Vec::from_iter(describe::group(&none, &config).into_iter().map(to_wire)));
         let shown = |resource: DescribeConfigsResource| {
             let mut result = DescribeConfigsResult::default()
                 .with_resource_type(resource.resource_type)
@@ -35,13 +43,14 @@ impl Handler for DescribeConfigsRequest {
             match allowed.and_then(|()| entries(ctx.broker, &resource)) {
                 Ok(entries) => {
                     let keys = resource.configuration_keys.filter(|keys| !keys.is_empty());
-                    let wanted =
-                        |entry: &Entry| keys.as_ref().is_none_or(|keys| keys.iter().any(|key| **key == entry.name));
-                    let entries = entries.into_iter().filter(wanted);
-                    result.configs =
-                        entries.map(|entry| wire(entry, synonyms, documentation, ctx.api_version)).collect();
-                    // It may reuse the allocation of all entries.
-                    result.configs.shrink_to_fit();
+                    let is_wanted = |name: &str| keys.as_ref().is_none_or(|keys| keys.iter().any(|key| **key == *name));
+                    let defaults = match Resource::of(kind) {
+                        Some(Resource::Topic) => topic_defaults.as_slice(),
+                        Some(Resource::Group) => group_defaults.as_slice(),
+                        _ => &[],
+                    };
+                    let own = entries.into_iter().filter(|entry| is_wanted(&entry.name)).map(to_wire);
+                    result.configs = overlay(defaults.iter().filter(|it| is_wanted(&it.name)).collect(), own);
                 }
                 Err(failure) => {
                     result.error_code = failure.error.code();
@@ -67,6 +76,22 @@ impl Handler for DescribeConfigsRequest {
         let results = resources(self.resources).into_iter().map(told).collect();
         Reply::Now(DescribeConfigsResponse::default().with_results(results))
     }
+}
+
+/// The defaults, which are sorted by name, with the entries of `own` in their places.
+fn overlay(
+    defaults: Vec<&DescribeConfigsResourceResult>,
+    own: impl Iterator<Item = DescribeConfigsResourceResult>,
+) -> Vec<DescribeConfigsResourceResult> {
+    let mut all = Vec::from_iter(defaults.iter().copied().cloned());
+    for entry in own {
+        match defaults.binary_search_by(|default| default.name.as_str().cmp(&entry.name)) {
+            Ok(at) => all[at] = entry,
+            Err(_) => all.push(entry),
+        }
+    }
+    all.shrink_to_fit();
+    all
 }
 
 /// Each resource once, with all the keys that it is asked for.
@@ -96,6 +121,7 @@ fn too_large(kind: i8, name: StrBytes, error: TooLarge, room: &mut Room) -> Desc
         .with_resource_name(name)
 }
 
+/// The settings of a resource; of a topic or a group, only its overrides.
 fn entries(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<Entry>, Failure> {
     let config = broker.config();
     let image = broker.topics.image();
@@ -106,7 +132,7 @@ fn entries(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<En
             names::check(name)
                 .map_err(|error| Failure::with(ResponseError::InvalidTopicException, error.to_string()))?;
             let topic = image.topic(name).ok_or(ResponseError::UnknownTopicOrPartition)?;
-            Ok(describe::topic(&topic.configs, &config))
+            Ok(describe::topic_settings(topic.configs.keys(), &topic.configs, &config))
         }
         Some(Resource::Broker) if name.is_empty() => Ok(describe::all_brokers(&config)),
         Some(Resource::Broker) => {
@@ -124,7 +150,9 @@ fn entries(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<En
         },
         Some(Resource::Group) => match name {
             "" => Err(invalid("Group name must not be empty".to_owned())),
-            name => Ok(describe::group(image.group_configs.get(name).unwrap_or(&Default::default()), &config)),
+            name => {
+                Ok(describe::group_overrides(image.group_configs.get(name).unwrap_or(&Default::default()), &config))
+            }
         },
         None => Err(invalid(format!("Unexpected resource type {} for resource {name}", resource.resource_type))),
     }

@@ -137,9 +137,12 @@ pub(super) async fn read_settings(
     Ok(known)
 }
 
-/// All settings of a topic with these overrides, on this node.
-pub(super) fn effective_settings(broker: &Broker, overrides: &Configs) -> Configs {
-    let entries = describe::topic(overrides, &broker.config());
+/// The [`DELETION_SETTINGS`] of a topic with these overrides, on this node.
+pub(super) fn deletion_settings(broker: &Broker, overrides: &Configs) -> Configs {
+    values_of(describe::topic_settings(DELETION_SETTINGS, overrides, &broker.config()))
+}
+
+fn values_of(entries: Vec<describe::Entry>) -> Configs {
     entries.into_iter().filter_map(|entry| Some((entry.name, entry.value?))).collect()
 }
 
@@ -251,7 +254,7 @@ impl Discovery {
             request.resources.push(resource.with_resource_name(topic_name(topic).0).with_configuration_keys(None));
         }
         let response = source.call_any(&request).await?;
-        let defaults = effective_settings(broker, &Configs::new());
+        let defaults = values_of(describe::topic(&Configs::new(), &broker.config()));
         // A dedicated controller does not know the defaults in the brokers' files, so any of them may differ.
         let is_broker = broker.topics.image().brokers.contains_key(&broker.node_id());
         let differs =

@@ -21,7 +21,7 @@ use jackdaw_protocol::messages::describe_mirrors_response::DescribedMirror;
 use jackdaw_protocol::messages::{DescribeMirrorsRequest, StrBytes};
 use uuid::Uuid;
 
-use super::discovery::{DELETION_SETTINGS, NO_SETTINGS, effective_settings, read_settings};
+use super::discovery::{DELETION_SETTINGS, NO_SETTINGS, deletion_settings, read_settings};
 use super::replica::UNCHECKED;
 use super::source::{Isolation, Source, SourceError, SourceMetadata, topic_name};
 use crate::broker::Broker;
@@ -202,7 +202,7 @@ impl Promotion {
             match settings.get(&topic.name) {
                 Some(Err(reason)) => return Err(SourceError::Unavailable(format!("topic {}: {reason}", topic.name))),
                 Some(Ok(theirs)) => {
-                    compare_settings(&topic.name, &effective_settings(broker, &topic.configs), theirs, &mut findings);
+                    compare_settings(&topic.name, &deletion_settings(broker, &topic.configs), theirs, &mut findings);
                     if let Some(warning) = min_isr_warning(&self.image, &topic.configs, theirs) {
                         findings.warn(&topic.name, warning);
                     }

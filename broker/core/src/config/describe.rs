@@ -70,19 +70,29 @@ impl Entry {
 
 /// Every setting of a topic.
 pub fn topic(overrides: &BTreeMap<String, String>, broker: &Config) -> Vec<Entry> {
-    let values = &broker.values;
     let shown = table::topic().values().filter(|def| !def.internal || overrides.contains_key(def.name));
-    let entry = |def: &&'static Def| {
-        let value = topic::effective(def.name, overrides, values).map(|value| def.display(&value));
-        // Kafka looks through the settings of the same meaning as the first synonym, and only from that one on.
-        let first = table::topic_synonyms(def.name).first();
-        let mut synonyms = first.map_or_else(Vec::new, |first| broker_synonyms(first.name, values, None));
-        if overrides.contains_key(def.name) {
-            synonyms.insert(0, Synonym { name: def.name.to_owned(), value: value.clone(), source: Source::Topic });
-        }
-        Entry::new(def.name, value, synonyms, Some(def))
-    };
-    shown.map(entry).collect()
+    shown.map(|def| topic_entry(def, overrides, &broker.values)).collect()
+}
+
+/// The entries of [`topic()`] with these names. Only those of its overrides differ from a topic's without any.
+pub fn topic_settings(
+    names: impl IntoIterator<Item: AsRef<str>>,
+    overrides: &BTreeMap<String, String>,
+    broker: &Config,
+) -> Vec<Entry> {
+    let known = names.into_iter().filter_map(|name| table::topic().get(name.as_ref()));
+    known.map(|def| topic_entry(def, overrides, &broker.values)).collect()
+}
+
+fn topic_entry(def: &'static Def, overrides: &BTreeMap<String, String>, values: &Values) -> Entry {
+    let value = topic::effective(def.name, overrides, values).map(|value| def.display(&value));
+    // Kafka looks through the settings of the same meaning as the first synonym, and only from that one on.
+    let first = table::topic_synonyms(def.name).first();
+    let mut synonyms = first.map_or_else(Vec::new, |first| broker_synonyms(first.name, values, None));
+    if overrides.contains_key(def.name) {
+        synonyms.insert(0, Synonym { name: def.name.to_owned(), value: value.clone(), source: Source::Topic });
+    }
+    Entry::new(def.name, value, synonyms, Some(def))
 }
 
 /// Every setting of this broker, those of unknown name included. `largest_batch` is the largest that any broker or topic takes:
@@ -119,28 +129,29 @@ pub fn all_brokers(config: &Config) -> Vec<Entry> {
 
 /// Every setting of a group.
 pub fn group(overrides: &BTreeMap<String, String>, broker: &Config) -> Vec<Entry> {
-    let values = &broker.values;
-    let entry = |def: &&'static Def| {
-        let behind = table::group_synonym(def.name);
-        let own = overrides.get(def.name).map(String::as_str);
-        let value = own.or_else(|| behind.as_deref().and_then(|name| values.effective(name))).or(def.default);
-        let value = value.map(|value| def.display(value));
-        let mut synonyms = behind.as_deref().map_or_else(
-            || {
-                vec![Synonym {
-                    name: def.name.to_owned(),
-                    value: def.default.map(str::to_owned),
-                    source: Source::Default,
-                }]
-            },
-            |name| broker_synonyms(name, values, None),
-        );
-        if own.is_some() {
-            synonyms.insert(0, Synonym { name: def.name.to_owned(), value: value.clone(), source: Source::Group });
-        }
-        Entry::new(def.name, value, synonyms, Some(def))
-    };
-    table::group().values().filter(|def| !def.internal || overrides.contains_key(def.name)).map(entry).collect()
+    let shown = table::group().values().filter(|def| !def.internal || overrides.contains_key(def.name));
+    shown.map(|def| group_entry(def, overrides, &broker.values)).collect()
+}
+
+/// The entries of [`group`] that differ from those of a group without overrides.
+pub fn group_overrides(overrides: &BTreeMap<String, String>, broker: &Config) -> Vec<Entry> {
+    let known = overrides.keys().filter_map(|name| table::group().get(name.as_str()));
+    known.map(|def| group_entry(def, overrides, &broker.values)).collect()
+}
+
+fn group_entry(def: &'static Def, overrides: &BTreeMap<String, String>, values: &Values) -> Entry {
+    let behind = table::group_synonym(def.name);
+    let own = overrides.get(def.name).map(String::as_str);
+    let value = own.or_else(|| behind.as_deref().and_then(|name| values.effective(name))).or(def.default);
+    let value = value.map(|value| def.display(value));
+    let mut synonyms = behind.as_deref().map_or_else(
+        || vec![Synonym { name: def.name.to_owned(), value: def.default.map(str::to_owned), source: Source::Default }],
+        |name| broker_synonyms(name, values, None),
+    );
+    if own.is_some() {
+        synonyms.insert(0, Synonym { name: def.name.to_owned(), value: value.clone(), source: Source::Group });
+    }
+    Entry::new(def.name, value, synonyms, Some(def))
 }
 
 /// Every setting of a subscription to client metrics.

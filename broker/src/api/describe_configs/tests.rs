@@ -59,3 +59,23 @@ fn only_this_brokers_number_names_it() {
     assert_eq!(check_node("2", 1, ""), Err("Unexpected broker id, expected 1 but received 2".to_owned()));
     assert_eq!(check_node("one", 1, ""), Err("Broker id must be an integer, but it is: one".to_owned()));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topics_overrides_reach_no_other_topic_of_the_request() {
+    let test = TestBroker::start(&[]).await;
+    for name in ["short", "usual"] {
+        test.create(name, 1, &[]);
+    }
+    test.configure("short", "retention.ms", "1000");
+    let topic = |name| {
+        let resource = DescribeConfigsResource::default().with_resource_type(2).with_configuration_keys(None);
+        resource.with_resource_name(StrBytes::from_static_str(name))
+    };
+    let request = DescribeConfigsRequest::default().with_resources(vec![topic("short"), topic("usual")]);
+    let response = test.ask(4, request.with_include_synonyms(true)).await;
+    for (result, name) in response.results.iter().zip(["short", "usual"]) {
+        let image = test.broker().topics.image();
+        let described = describe::topic(&image.topic(name).unwrap().configs, &test.broker().config());
+        assert_eq!(result.configs, Vec::from_iter(described.into_iter().map(|entry| wire(entry, true, false, 4))));
+    }
+}
