@@ -229,7 +229,7 @@ impl Groups {
         }
         if !gone.is_empty() || deleted_changed {
             self.shards.housekeep_all(move |_, shard, step| {
-                shard.reconcile_saved_offsets(step);
+                shard.reconcile_after_deletions(&gone, step);
                 // By the latest metadata: on a slow disk, the topics may have been recreated by now.
                 let image = step.config.environment.image.clone();
                 let successor = |name: &Arc<str>| (name.clone(), image.topic(name).map(|topic| topic.id));

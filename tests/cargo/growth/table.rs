@@ -1,5 +1,7 @@
 //! The steps for each kind of state. A step continues with what the earlier ones have left.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::DescribeLogDirsRequest;
 use jackdaw_test_support::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -78,6 +80,13 @@ const GROUPS: &[Step] = &[
     ("deleting one", Linear, |it| it.run("group delete group-00001 --yes")),
     ("recovery", Linear, Nodes::crash),
     ("deleting their topic", Linear, |it| it.run("topic delete TOPIC --yes")),
+];
+
+const UNRELATED_GROUPS: &[Step] = &[
+    ("creating a topic", Linear, |it| it.create(TOPIC, 1)),
+    ("creating groups", Linear, |it| commit(it, it.size)),
+    ("creating other topics", Linear, |it| (0..60).for_each(|n| it.create(&format!("other-{n}"), 1))),
+    ("deleting some of those", Flat, delete_other_topics),
 ];
 
 const PRODUCERS: &[Step] = &[
@@ -206,6 +215,11 @@ fn work_is_bounded_by_the_groups() {
 }
 
 #[test]
+fn deleting_a_topic_visits_no_group_of_another() {
+    compare(400, UNRELATED_GROUPS);
+}
+
+#[test]
 fn work_is_bounded_by_the_producers() {
     compare(40, PRODUCERS);
 }
@@ -309,6 +323,14 @@ fn describe_first_log(nodes: &mut Nodes) {
 fn fetch_committed(nodes: &mut Nodes) {
     let data = transactions::fetch(&mut nodes.client, requests::FETCH, TOPIC, transactions::COMMITTED, 0, 1);
     assert!(!data.records.unwrap().is_empty());
+}
+
+/// Deletes the next 20 topics that no group consumes, one at a time.
+fn delete_other_topics(it: &mut Nodes) {
+    static DELETED: AtomicUsize = AtomicUsize::new(0);
+    for _ in 0..20 {
+        requests::delete_topic(&mut it.client, &format!("other-{}", DELETED.fetch_add(1, Ordering::Relaxed) % 60));
+    }
 }
 
 /// Commits an offset for each of the first `groups`, at whichever node coordinates it.

@@ -9,6 +9,7 @@
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 use uuid::Uuid;
 
@@ -44,8 +45,20 @@ impl Shard {
     /// Saves, restores and drops offsets as the step's image requires. It must precede [`Shard::topics_deleted`] and
     /// [`Shard::forget_replaced`] for that image.
     pub fn reconcile_saved_offsets(&mut self, step: &mut Step) {
+        self.reconcile(true, step);
+    }
+
+    /// [`Shard::reconcile_saved_offsets`] if only the topics in `gone` were deleted since the last call. It visits the groups only
+    /// if one of them has consumed such a topic, or after an undeletion.
+    pub fn reconcile_after_deletions(&mut self, gone: &[Arc<str>], step: &mut Step) {
+        let image = &step.config.environment.image;
+        let has_undeletion = deleted_topics::undeletions(image).any(|(id, _)| self.is_restoring(image, id));
+        self.reconcile(has_undeletion || gone.iter().any(|topic| self.consumed_topics.contains(topic)), step);
+    }
+
+    fn reconcile(&mut self, may_have_unsaved: bool, step: &mut Step) {
         let image = step.config.environment.image.clone();
-        if deleted_topics::has_any(&image) {
+        if may_have_unsaved && deleted_topics::has_any(&image) {
             self.save_offsets(&image, step);
         }
         let ended = self.saved.by_topic.keys().copied().filter(|id| deleted_topics::get(&image, *id).is_none());
