@@ -14,10 +14,13 @@ use std::time::Duration;
 use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::config::protection;
 use jackdaw_broker_core::controller::tiered::{Advance, Change, Rejection};
+use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::names;
 use jackdaw_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use jackdaw_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse, ResponseError};
 use jackdaw_security::acl::{Operation, ResourceType};
+use jackdaw_storage::StorageError;
+use tokio::task::JoinSet;
 
 use super::errors;
 use super::{Context, Handler, Reply};
@@ -32,6 +35,8 @@ const NO_WATERMARK: i64 = -1;
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 /// How often a request retries to store log start offsets on a full disk, which may free its blocks only after a moment.
 const FULL_DISK_RETRIES: u128 = 20;
+/// The other threads of a directory remain for rolls and lookups.
+const PARTITIONS_AT_ONCE: usize = limits::DISK_JOB_THREADS / 2;
 
 /// A partition whose log start offset is to move, or has moved here and not on the whole ISR yet.
 struct Pending {
@@ -105,14 +110,17 @@ async fn delete_all(
 ) -> DeleteRecordsResponse {
     let requested = commit_heads(&broker, requested, &mut response).await;
     let mut pending = Vec::with_capacity(requested.len());
-    for one in requested {
+    let delete_one = async |one: Pending| {
         let has_moved = one.start > one.partition.log().log_start_offset();
         let deleted = one.partition.on_disk_thread(|| delete(&one.partition, one.start)).await;
+        (Pending { has_moved, ..one }, deleted)
+    };
+    for (one, deleted) in concurrently(requested, delete_one).await {
         let result = result_of(&one, &mut response);
         match deleted {
             Ok(start) => {
                 (result.low_watermark, result.error_code) = (start, 0);
-                pending.push(Pending { has_moved, ..one });
+                pending.push(one);
             }
             Err(error) => result.error_code = error.code(),
         }
@@ -124,6 +132,25 @@ async fn delete_all(
         }
     }
     response
+}
+
+/// Runs `work` for a few partitions at a time, each on its own task, so that their syncs share the commits of the file system. A
+/// partition whose task panics keeps the error that the response has for it.
+async fn concurrently<F>(pending: Vec<Pending>, work: impl Fn(Pending) -> F) -> Vec<F::Output>
+where
+    F: Future<Output: Send + 'static> + Send + 'static,
+{
+    let (mut tasks, mut results) = (JoinSet::new(), Vec::with_capacity(pending.len()));
+    for one in pending {
+        if tasks.len() == PARTITIONS_AT_ONCE {
+            results.extend(tasks.join_next().await.and_then(Result::ok));
+        }
+        tasks.spawn(spawn::boxed(work(one)));
+    }
+    while let Some(result) = tasks.join_next().await {
+        results.extend(result.ok());
+    }
+    results
 }
 
 /// Commits the log start offsets of the tiered partitions. Returns the partitions that have not failed.
@@ -192,14 +219,16 @@ fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
 async fn sync_all(deleted: Vec<Pending>, response: &mut DeleteRecordsResponse, within: Duration) -> Vec<Pending> {
     let mut retries = FULL_DISK_RETRIES.min(within.as_millis() / LOOK_AGAIN.as_millis());
     let mut synced = Vec::with_capacity(deleted.len());
-    for one in deleted {
-        let result = loop {
-            match one.partition.on_disk_thread(|| one.partition.log().sync_log_start()).await {
-                Err(error) if error.is_full_disk() && retries > 0 => retries -= 1,
-                result => break result,
-            }
+    let sync_one = async |one: Pending| {
+        let result = sync(&one.partition).await;
+        (one, result)
+    };
+    for (one, mut result) in concurrently(deleted, sync_one).await {
+        while result.as_ref().is_err_and(|error| error.is_full_disk()) && retries > 0 {
+            retries -= 1;
             tokio::time::sleep(LOOK_AGAIN).await;
-        };
+            result = sync(&one.partition).await;
+        }
         let Err(error) = result else {
             synced.push(one);
             continue;
@@ -215,6 +244,10 @@ async fn sync_all(deleted: Vec<Pending>, response: &mut DeleteRecordsResponse, w
         (result.low_watermark, result.error_code) = (NO_WATERMARK, errors::delete_records(&error.into()).error.code());
     }
     synced
+}
+
+async fn sync(partition: &Partition) -> Result<(), StorageError> {
+    partition.on_disk_thread(|| partition.log().sync_log_start()).await
 }
 
 /// Returns once nothing is pending any more.
