@@ -38,7 +38,9 @@ def has_records(response: Any) -> bool:
 
 def fetch_step(name: str, fields: Callable[[Dataset], Fields]) -> Step:
     def run(stage: Stage) -> None:
-        # The first response after a startup may omit the records of some partitions.
+        # A response omits the records that are not in the page cache, and the first one after a startup may omit more.
+        for path in stage.directory.glob("**/*-[0-9]*/*.log"):
+            path.read_bytes()
         wait_until(lambda: has_records(stage.connection.call("Fetch", fields(stage.data))), "records")
         expect(has_records(stage.request(f"api {name}", fields(stage.data))), "records of every partition")
 
