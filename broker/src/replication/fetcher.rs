@@ -7,6 +7,7 @@
 //! for a slow or busy disk leaves the fetch session and delays no other.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -106,6 +107,14 @@ pub(super) struct Fetcher {
     downloader: Option<Downloader>,
 }
 
+/// Whether the fetch session has the partitions that are assigned to the fetcher.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Session {
+    Current,
+    /// The assignment has changed during a sync, so the round must begin again.
+    Outdated,
+}
+
 /// The outcome of a request.
 enum FetchOutcome {
     With(FetchResponse),
@@ -154,7 +163,9 @@ impl Fetcher {
 
     async fn round(&mut self) {
         self.apply_changes();
-        self.update_session().await;
+        if self.update_session().await == Session::Outdated {
+            return;
+        }
         if self.replicas.is_empty() {
             (self.peer, self.failing_since) = (None, None);
             self.broker.topics.view().miss(self.leader, false);
@@ -231,24 +242,32 @@ impl Fetcher {
     }
 
     /// Syncs the partitions that are marked for a check, and updates their entries in the fetch session.
-    async fn update_session(&mut self) {
+    async fn update_session(&mut self) -> Session {
         self.has_deferred = false;
         let now = self.broker.clock.monotonic();
         for key in self.log_starts.take_ended(now) {
             self.replicas.mark_stale(key);
         }
         let (mut unsynced, mut slow) = (Vec::new(), Vec::new());
+        let (broker, serves_commits) = (self.broker.clone(), self.assigned.traffic != Traffic::CatchUp);
+        // A replica that has just caught up brings the backlog of that with it, and no commit waits for it yet.
+        let is_newcomer = |key: Key, replica: &Replica| {
+            serves_commits && !replica.is_accepted && !broker.topics.image().is_in_sync(broker.node_id(), key.0, key.1)
+        };
         for key in self.replicas.take_stale(now) {
             match self.check(key, now) {
-                Some(replica) if replica.has_slow_sync => slow.push((key, replica.followed.partition.clone())),
+                Some(replica) if replica.has_slow_sync || is_newcomer(key, replica) => {
+                    slow.push((key, replica.followed.partition.clone()))
+                }
                 Some(replica) => unsynced.push((key, replica.followed.partition.clone())),
                 None => {}
             }
         }
         // If the wait for a sync has already timed out, repeat the request in case the sync has failed, but do not wait again.
+        let mut session = Session::Current;
         for (logs, timeout) in [(slow, Duration::ZERO), (unsynced, DISK_PATIENCE)] {
-            if !logs.is_empty() {
-                self.sync(logs, timeout).await;
+            if !logs.is_empty() && self.sync(logs, timeout).await == Session::Outdated {
+                session = Session::Outdated;
             }
         }
         if !self.overlapped.is_empty() {
@@ -259,11 +278,22 @@ impl Fetcher {
             self.overlapped_bytes = 0;
         }
         self.log_starts.start_if_due(now);
+        session
     }
 
-    async fn sync(&mut self, logs: Vec<(Key, Arc<Partition>)>, timeout: Duration) {
+    /// Meanwhile, partitions can move to another fetcher, as in [`Fetcher::await_jobs`].
+    async fn sync(&mut self, logs: Vec<(Key, Arc<Partition>)>, timeout: Duration) -> Session {
         let (keys, partitions): (Vec<_>, Vec<_>) = logs.into_iter().unzip();
-        for (key, error) in sync_replicas(&partitions, timeout).await {
+        let (mut synced, mut session) = (pin!(sync_replicas(&partitions, timeout)), Session::Current);
+        let errors = loop {
+            tokio::select! {
+                biased;
+                errors = &mut synced => break errors,
+                () = self.assigned.urgent_change() => self.apply_assignments(),
+            }
+            session = Session::Outdated;
+        };
+        for (key, error) in errors {
             if let Some(replica) = self.replicas.get(&key) {
                 round::report_sync_error(&replica.followed, &error);
             }
@@ -276,6 +306,7 @@ impl Fetcher {
                 self.defer(key);
             }
         }
+        session
     }
 
     /// Updates a partition's entry in the session, or removes it. Returns the partition instead if it needs a sync first.

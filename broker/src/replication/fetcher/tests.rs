@@ -1,18 +1,20 @@
 #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
 
+use futures_util::FutureExt as _;
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::mirrors::MirrorTopic;
 use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record, Registration};
 use jackdaw_protocol::messages::Encodable;
 use jackdaw_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_storage::Operation;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::super::assigned::Move;
 use super::super::round::{FetcherToken, LastLoggedFailure};
 use super::*;
-use crate::testing::{TestBroker, damage, on_full_disk};
+use crate::testing::{Hang, TestBroker, damage, on_full_disk};
 
 async fn broker_with(configs: &[(&str, &str)]) -> (TestBroker, Key, Followed) {
     broker_and_topic(&[("follower.replication.throttled.rate", "1")], configs).await
@@ -484,6 +486,37 @@ async fn idle_replica_leaves_a_fetcher_that_is_waiting_for_the_appends_of_others
         () = std::future::ready(()) => {}
     }
     assert!(next_turn.has_come());
+}
+
+/// A broker on which the syncs of the topic `t` hang.
+async fn broker_with_hung_syncs() -> (TestBroker, Hang) {
+    let (broker, hang) = TestBroker::with_two_dirs(&[]).await;
+    broker.create("t", 1, &[]);
+    hang.begin(Operation::Sync, "");
+    (broker, hang)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replica_leaves_a_fetcher_that_is_waiting_for_syncs() {
+    let (broker, _hang) = broker_with_hung_syncs().await;
+    let (key, followed) = partition_of(&broker, 0);
+    let mut fetcher = fetcher_of(&broker, [(key, followed)]);
+    fetcher.take(one_record(key.0)).await;
+    let next_turn = fetcher.assigned.take(&key).unwrap().turn.next();
+    assert_eq!(fetcher.update_session().now_or_never(), None);
+    assert!(next_turn.has_come());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fetcher_of_the_isr_does_not_wait_for_the_sync_of_a_replica_that_has_just_caught_up() {
+    let (broker, _hang) = broker_with_hung_syncs().await;
+    let (key, followed) = partition_of(&broker, 0);
+    let followed = leave_in_sync(&broker, followed);
+    fetcher_of(&broker, [(key, followed.clone())]).take(one_record(key.0)).await;
+    assert_eq!(followed.partition.log().log_end_offset(), 1);
+    let mut fetcher = fetcher_of(&broker, [(key, followed)]);
+    assert_eq!(fetcher.update_session().now_or_never(), Some(Session::Current));
+    assert!(fetcher.session.is_empty(), "an unsynced offset would be reported");
 }
 
 #[tokio::test(flavor = "multi_thread")]
