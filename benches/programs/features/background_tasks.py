@@ -41,7 +41,8 @@ def rounds(task: str, settings: list[str]) -> Step:
 
 
 def removal(task: str, settings: list[str], configs: dict[str, str]) -> Step:
-    """The time runs from the change of the topic's settings until its segments have become fewer than half."""
+    """The time runs from the change of the topic's settings until its segments have become fewer than half. Most of
+    it is the wait for the next check, so the gap compares CPU time."""
     row = f"task {task}: a tenth of the segments"
 
     def run(stage: Stage) -> None:
@@ -56,7 +57,7 @@ def removal(task: str, settings: list[str], configs: dict[str, str]) -> Step:
         with stage.measure(row, requests=1) as sample:
             stage.connection.call("IncrementalAlterConfigs", {"resources": [resource]})
             wait_until(lambda: len(list(directory.glob("*.log"))) < count / 2, "fewer segments")
-        sample.payload = count
+        sample.payload, sample.has_fixed_time = count, True
 
     return Step([row], run, repeatable=False)
 

@@ -7,7 +7,7 @@ import time
 import console_pages
 from dataset import WIDE
 from launcher import cpu_seconds, free_ports, memory
-from messages import Connection, Failure
+from messages import RETRIABLE, TIMEOUT_S, Connection, Failure, Rejected
 from stage import Stage, Step, expect, fetch, wait_until
 from usage import Sample, bytes_read
 from web_routes import HEADERS
@@ -36,8 +36,17 @@ def has_schemas(stage: Stage) -> bool:
 def start_and_serve(stage: Stage, row: str) -> None:
     frame = stage.connection.encode("ListOffsets", stage.data.offsets_request(stage.data.topics, -1))
     stage.connection = Connection(stage.broker.start().address)
-    stage.connection.retry("ListOffsets", frame)
-    record_since_startup(stage, row)
+    # Decoding takes long, so the sample precedes it, and a response with an error discards that.
+    while True:
+        response = stage.connection.exchange(frame)
+        record_since_startup(stage, row)
+        try:
+            stage.connection.decode("ListOffsets", response)
+            return
+        except Rejected as error:
+            stage.samples[row, stage.system].pop()
+            if not error.codes <= RETRIABLE or time.monotonic() > stage.broker.started_at + TIMEOUT_S:
+                raise
 
 
 def startup(stage: Stage) -> None:

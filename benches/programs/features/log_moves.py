@@ -27,7 +27,7 @@ def run(stage: Stage) -> None:
     stage.connect()
     stage.command(COMMAND, f"log-dir move {WIDE} --to {second} --yes")
     stage.request(REQUEST, {"dirs": [{"path": str(first), "topics": indexes(stage.data.wide, "name", "partitions")}]})
-    with stage.measure(TASK):
+    with stage.measure(TASK, requests=0, has_begun=True):
         wait_until(lambda: count_in(stage, first) == stage.data.topics[WIDE], "moved replicas", pause_s=0.1)
     for row in (COMMAND, TASK):
         stage.count_as_growing(row)

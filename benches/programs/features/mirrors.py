@@ -42,7 +42,7 @@ def migrate(stage: Stage, target: Broker) -> None:
     connection.call("AlterUserScramCredentials", scram_request([it.user for it in users]))
     topics = f"--topics 'topic-*,{WIDE},{SMALL}' --groups 'group-*'"
     stage.command("command mirror create", f"mirror create copy --from BROKER {topics} --yes -b {target.address}")
-    with closing(connection.socket), stage.measure(COPY):
+    with closing(connection.socket), stage.measure(COPY, requests=0, has_begun=True):
         wait_until(lambda: end_offsets(connection, frame) == total, "all records at the target", pause_s=0.25)
     try:
         console_pages.start(stage, target.address)

@@ -119,12 +119,16 @@ class Stage:
                 return
 
     @contextmanager
-    def measure(self, row: str, requests: int | None = None, system: str = "") -> Iterator[Sample]:
-        """Times the block. Unless their number is known, the requests of a row's first sample are counted."""
+    def measure(
+        self, row: str, requests: int | None = None, system: str = "", has_begun: bool = False
+    ) -> Iterator[Sample]:
+        """Times the block, once the brokers are idle unless its work `has_begun`. Unless their number is known, the
+        requests of a row's first sample are counted."""
         key, sample = (row, system or self.system), Sample(requests=requests)
         counts = requests is None and self.system == "jackdaw" and key not in self.samples
         earlier = self.request_count() if counts else 0
-        self.await_idle()
+        if not has_begun:
+            self.await_idle()
         brokers = [Counters(pid, self.system == "kafka") for pid in self.broker_pids()]
         console = Counters(self.console_process.pid, False) if row.startswith("console ") else None
         assert self.bystander

@@ -43,9 +43,9 @@ def by_guid(stage: Stage) -> None:
 
 def subject_life_cycle(stage: Stage) -> None:
     (name,) = stage.data.names("new", 1)
-    for version in (1, 2):
+    for version, case in ((1, "a new subject"), (2, "a second version")):
         body = {"schema": schema(name.replace("-", "_"), version), "metadata": {"properties": {"owner": "sales"}}}
-        call(stage, "POST /subjects/*/versions: a new subject", name, body=body)
+        call(stage, f"POST /subjects/*/versions: {case}", name, body=body)
     call(stage, "GET /subjects/*/metadata", name, query="?key=owner&value=sales")
     call(stage, "DELETE /subjects/*/versions/*", name, 1)
     call(stage, "DELETE /subjects/*", name)
@@ -66,6 +66,7 @@ def setting(name: str, body: dict[str, str], *subject: str) -> Step:
 NEXT = {"schema": schema("Deep", 0)}
 LIFE_CYCLE = [
     "POST /subjects/*/versions: a new subject",
+    "POST /subjects/*/versions: a second version",
     "GET /subjects/*/metadata",
     "DELETE /subjects/*/versions/*",
     "DELETE /subjects/*",
