@@ -24,6 +24,9 @@ use super::traffic::Flow;
 use super::{FetchWaiter, Partition, Reader, Wakeups, Watch};
 use crate::tiering::reads::download::{self, Download, Polled};
 
+/// What the load of a small segment counts for, in the bytes that one round may load.
+const LOAD_MIN_BYTES: usize = 16 << 10;
+
 /// Compares shared values by address. It keeps the address from being reused, but does not keep the value alive.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity(Weak<dyn Any + Send + Sync>);
@@ -375,7 +378,8 @@ impl FetchSet {
             };
             if read.is_cold && member.load.is_none() && loadable > 0 {
                 let max_bytes = usize::try_from(wanted.params.max_bytes).unwrap_or(0).min(bounds.max_bytes);
-                loadable = loadable.saturating_sub(max_bytes.max(1));
+                let bytes = max_bytes.min(partition.log().loadable_bytes(offset));
+                loadable = loadable.saturating_sub(bytes.max(LOAD_MIN_BYTES));
                 let (permits, bound) = (cold_reads.permits(&partition, reader), read.bound);
                 let work = move || partition.load_records(reader, offset, max_bytes, bound, read_committed);
                 member.load = Some(Box::new(Load::start(permits, offset, self.waiter.clone(), work)));

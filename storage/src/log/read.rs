@@ -122,6 +122,11 @@ impl Log {
         }
     }
 
+    /// The most bytes that [`Log::load`] can load at `offset`: the size of that segment.
+    pub fn loadable_bytes(&self, offset: i64) -> usize {
+        self.with_segment_of(offset, |segment| segment.end().size as usize).unwrap_or(0)
+    }
+
     /// Calls `look` with the local segment that has the next record from `offset` on.
     fn with_segment_of<T>(&self, offset: i64, look: impl FnOnce(&Arc<Segment>) -> T) -> Option<T> {
         let segments = self.segments.load();

@@ -437,3 +437,18 @@ async fn a_cold_partition_is_loaded_while_a_warm_one_is_served_from_a_set_that_i
     until("the cold partition is loaded", || !is_cold()).await;
     assert_eq!(listed(&test.serve(17, request(&offsets)).await)[..2], [(0, true), (1, true)]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_fetch_loads_all_cold_partitions_that_fit_into_its_response() {
+    let settings = [("log.retention.ms", "-1")];
+    let test = leader_with(false, &settings).await;
+    for (index, timestamp) in (0..PARTITIONS).flat_map(|index| [(index, 1), (index, 1 << 40)]) {
+        partition(&test, index).append(testing::from_client(&[testing::batch(&[timestamp])]), None, 1, &mut Vec::new());
+    }
+    let test = test.restart(&settings).await;
+    let cold = || (0..PARTITIONS).filter(|index| partition(&test, *index).log().probably_cold(0, 1 << 20)).count();
+    assert_eq!(cold(), PARTITIONS as usize);
+    // The limit of each partition is as large as that of the response.
+    test.serve(17, request(&all_at_start())).await;
+    until("all partitions are loaded", || cold() == 0).await;
+}
