@@ -443,7 +443,8 @@ async fn one_fetch_loads_all_cold_partitions_that_fit_into_its_response() {
     let settings = [("log.retention.ms", "-1")];
     let test = leader_with(false, &settings).await;
     for (index, timestamp) in (0..PARTITIONS).flat_map(|index| [(index, 1), (index, 1 << 40)]) {
-        partition(&test, index).append(testing::from_client(&[testing::batch(&[timestamp])]), None, 1, &mut Vec::new());
+        let (batches, now_ms) = ([testing::batch(&[timestamp])], test.broker().clock.now_ms());
+        partition(&test, index).append(testing::from_client(&batches), None, now_ms, &mut Vec::new());
     }
     let test = test.restart(&settings).await;
     let cold = || (0..PARTITIONS).filter(|index| partition(&test, *index).log().probably_cold(0, 1 << 20)).count();
