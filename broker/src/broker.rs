@@ -29,7 +29,6 @@ use crate::metrics::workers::WorkerLoad;
 use crate::mirror::holds::Holds;
 use crate::mirror::routes::MirrorRoutes;
 use crate::mirror::status::MirrorStatuses;
-use crate::net::request_threads::RequestThreads;
 use crate::net::{Registry, RequestBudget, Tls, is_at};
 use crate::partition::DirHandle;
 use crate::partition::cold_reads::ColdReads;
@@ -92,7 +91,7 @@ pub struct Broker {
     /// What requests larger than a read buffer may hold together.
     pub request_budget: RequestBudget,
     /// Bounds the requests that run off the request workers because they are large.
-    pub(crate) request_threads: Arc<RequestThreads>,
+    pub(crate) large_requests: Arc<tokio::sync::Semaphore>,
     /// Handles a request of this node to itself: the API's key, a version and a body in, the answer's body out.
     pub(crate) ask_here: fn(Arc<Broker>, i16, i16, Bytes) -> AnswerHere,
     pub(crate) requests: Arc<RequestMetrics>,

@@ -2,7 +2,6 @@
 //!
 //! - `bind`, `stream`, `tls`: sockets and TLS.
 //! - `buffers`, `outgoing`, `request_budget`, `unsent`, `backlogs`: memory for requests and responses.
-//! - `request_threads`: the threads of large requests.
 //! - `response_queue`: the order of the responses on a connection.
 //! - `connections`, `hosts`: connection limits, and the host names in them.
 
@@ -13,7 +12,6 @@ pub(crate) mod connections;
 mod hosts;
 pub(crate) mod outgoing;
 pub(crate) mod request_budget;
-pub(crate) mod request_threads;
 pub(crate) mod response_queue;
 pub(crate) mod socket_handle;
 pub(crate) mod stream;

@@ -8,7 +8,7 @@
 
 pub(crate) mod connection;
 mod identity;
-mod large_requests;
+pub(crate) mod large_requests;
 pub(crate) mod listener;
 pub(crate) mod pre_auth;
 pub(crate) mod startup_listener;

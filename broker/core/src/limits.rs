@@ -95,9 +95,6 @@ pub const READ_BUFFER_BYTES: usize = 128 * 1024;
 /// A larger request, except Produce, can take milliseconds, so it is not handled on a request worker.
 pub const INLINE_REQUEST_BYTES: usize = 32 * 1024;
 
-/// The threads of such requests, and of those that scan stored state.
-pub const LARGE_REQUEST_THREADS: usize = 128;
-
 /// Idle read buffers that are pooled, for every two cores. Large enough for a few
 /// frames of `message.max.bytes`: fresh memory costs more than the bytes that are read into it.
 pub const POOLED_BUFFER_BYTES: usize = 4 * 1024 * 1024;

@@ -398,7 +398,7 @@ impl Connection {
         let (request, out) = (Some(request), self.responses.place());
         let start = out.len();
         let serve = || serve(&ctx, frame.correlation_id, frame.body, out);
-        match large_requests::serve(&self.broker.request_threads, row, frame.size, serve) {
+        match large_requests::serve(&self.broker.large_requests, row, frame.size, serve) {
             Served::Answered => {
                 self.responses.end(request, start);
                 self.take_pause();
