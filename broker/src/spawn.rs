@@ -12,6 +12,7 @@ use std::sync::LazyLock;
 use futures_util::future::BoxFuture;
 use jackdaw_storage::lower_thread_priority;
 use tokio::runtime::{Builder, Runtime};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinHandle;
 
 use supervisor::Task;
@@ -19,6 +20,8 @@ pub(crate) use supervisor::{OnFailure, Supervisor};
 
 thread_local! {
     static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
+    /// See [`holding_unless_blocked`].
+    static HELD: Cell<Option<OwnedSemaphorePermit>> = const { Cell::new(None) };
 }
 
 /// Like [`tokio::spawn`].
@@ -82,8 +85,22 @@ pub(crate) fn job<T: 'static>(future: impl Future<Output = T> + Send + 'static) 
     }
 }
 
+/// Holds `permit` until `work` ends, or until it calls [`in_place`] because it may block.
+pub(crate) fn holding_unless_blocked<T>(permit: Option<OwnedSemaphorePermit>, work: impl FnOnce() -> T) -> T {
+    struct Release;
+    impl Drop for Release {
+        fn drop(&mut self) {
+            HELD.take();
+        }
+    }
+    HELD.set(permit);
+    let _release = Release;
+    work()
+}
+
 /// Like [`tokio::task::block_in_place`].
 pub(crate) fn in_place<T>(work: impl FnOnce() -> T) -> T {
+    HELD.take();
     let (mut work, mut result) = (Some(work), None);
     let run: &mut dyn FnMut() = &mut || result = work.take().map(|work| work());
     tokio::task::block_in_place(run);

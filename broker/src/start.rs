@@ -317,7 +317,7 @@ impl Broker {
             fetch_sessions: Sessions::new(slots, rand::random()),
             quotas: Arc::new(Quotas::new(&config.load())),
             request_budget: RequestBudget::new(budget),
-            large_requests: crate::server::large_requests::permits(),
+            large_requests: crate::server::large_requests::turns(),
             ask_here: local_dispatch::answer,
             clients: Arc::new(Clients::new(&config.load(), clock.clone())),
             cold_reads: ColdReads::new(&dir_handles, tiered_reads),

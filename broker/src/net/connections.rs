@@ -102,12 +102,16 @@ impl Vitals {
         let _ = self.stalled_since_ms.compare_exchange(0, now_ms.max(1), Ordering::Relaxed, Ordering::Relaxed);
     }
 
+    pub(crate) fn is_of_node(&self) -> bool {
+        self.is_of_node.load(Ordering::Relaxed)
+    }
+
     /// The client that this connection's memory is charged to.
     pub(crate) fn client(&self) -> Client {
         self.activity.identity().map_or_else(Client::default, |identity| Client {
             principal: identity.principal.clone(),
             address: Some(identity.address.ip()),
-            is_node: self.is_of_node.load(Ordering::Relaxed),
+            is_node: self.is_of_node(),
         })
     }
 
@@ -120,7 +124,7 @@ impl Vitals {
 
     fn sends_slowly(&self, now_ms: u64) -> bool {
         self.owes_bytes()
-            && !self.is_of_node.load(Ordering::Relaxed)
+            && !self.is_of_node()
             && now_ms.saturating_sub(self.frame_progress_ms.load(Ordering::Relaxed)) > PROGRESS_MS
     }
 
@@ -250,7 +254,7 @@ impl Connections {
                 Refused::Total(_) | Refused::Stopping => true,
             };
             let clients = self.by_id.iter().filter(|(id, other)| {
-                let is_of_node = other.vitals.is_of_node.load(Ordering::Relaxed);
+                let is_of_node = other.vitals.is_of_node();
                 !is_of_node
                     && other.vitals.closing().is_none()
                     && holds_it(&other.origin)
@@ -392,7 +396,7 @@ impl Registry {
     /// Closes all connections but those of other nodes, and returns them.
     pub(crate) fn close_clients(&self, reason: &'static str) -> Vec<Arc<Vitals>> {
         let all = self.all().into_iter().map(|(_, vitals)| vitals);
-        all.filter(|it| !it.is_of_node.load(Ordering::Relaxed)).inspect(|it| it.close(reason)).collect()
+        all.filter(|it| !it.is_of_node()).inspect(|it| it.close(reason)).collect()
     }
 
     /// Removes a closed connection from the registry.

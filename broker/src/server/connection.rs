@@ -24,8 +24,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, Sleep, sleep};
 
 use super::identity::{identify, record_header};
-use super::pre_auth::LoginDeadlines;
-use super::{large_requests, pre_auth};
+use super::large_requests::Place;
+use super::pre_auth::{self, LoginDeadlines};
 use crate::api::produce::ProduceRun;
 use crate::api::{self, ConnectionInfo, Context, Served};
 use crate::authentication::Barred;
@@ -100,9 +100,12 @@ struct Connection {
     /// Whether `input` may have unhandled frames, because backpressure has stopped their processing.
     held_back: bool,
     run: ProduceRun,
-    /// A request that waits: for earlier Produce requests to be appended, for earlier responses, or for the verification of its
-    /// Kerberos ticket.
+    /// A request that waits: for earlier Produce requests to be appended, for earlier responses, for its turn as a large
+    /// request, or for the verification of its Kerberos ticket.
     postponed: Option<Box<(&'static api::Row, Frame, InFlight)>>,
+    /// Whether the postponed request waits for nothing but its turn.
+    awaits_turn: bool,
+    place: Arc<Place>,
     responses: ResponseQueue,
     /// The memory of unread responses that the registry has counted.
     backlog: usize,
@@ -137,6 +140,7 @@ pub(crate) async fn run(
         vitals,
         since_read: broker.clock.stopwatch(),
         responses: ResponseQueue::counted_in(broker.requests.clone()),
+        place: Place::new(broker.large_requests.clone()),
         broker,
         splitter,
         input: BytesMut::new(),
@@ -147,6 +151,7 @@ pub(crate) async fn run(
         backlog: 0,
         held_back: false,
         postponed: None,
+        awaits_turn: false,
         entry,
         pause: None,
         has_used_partition: false,
@@ -160,15 +165,15 @@ pub(crate) async fn run(
 impl Connection {
     /// Serves the connection. If quotas exist, it records the thread time that this takes, for the request quota.
     async fn serve_timed(&mut self) -> Closing {
-        let (broker, info) = (self.broker.clone(), self.info.clone());
+        let (broker, info, place) = (self.broker.clone(), self.info.clone(), self.place.clone());
         let mut serving = std::pin::pin!(self.serve());
         poll_fn(|cx| {
-            if !broker.quotas.is_on() {
-                return serving.as_mut().poll(cx);
-            }
-            let started = broker.clock.monotonic();
+            let started = broker.quotas.is_on().then(|| broker.clock.monotonic());
             let polled = serving.as_mut().poll(cx);
-            info.worked.add(broker.clock.monotonic().saturating_sub(started));
+            if let Some(started) = started {
+                info.worked.add(broker.clock.monotonic().saturating_sub(started));
+            }
+            place.after_poll(cx);
             polled
         })
         .await
@@ -262,7 +267,7 @@ impl Connection {
     /// Notes the progress of a large frame, or releases its memory once it is handled.
     fn follow_large_frame(&mut self) {
         // Reads stop at the end of a large frame, so an empty input means that the frame has been taken for handling.
-        if self.input.is_empty() && !self.run.waits_for_disk() {
+        if self.input.is_empty() && !self.run.waits_for_disk() && !self.awaits_turn {
             if self.share_bytes > limits::POOLED_BUFFER_BYTES {
                 // Free the large buffer now. Otherwise the next frame would keep it allocated, uncounted by the request budget.
                 self.input = BytesMut::new();
@@ -301,6 +306,10 @@ impl Connection {
     }
 
     fn has_room(&self) -> bool {
+        if self.awaits_turn {
+            // It had room before. If it waited for that again, a client that reads slowly could hold the memory of its frame.
+            return !self.place.is_waiting();
+        }
         let most = if self.entry.is_some() { limits::LOGIN_ANSWER_BYTES } else { limits::OUTGOING_BYTES };
         self.pause.is_none()
             && !self.responses.blocks_requests()
@@ -384,10 +393,13 @@ impl Connection {
             return self.take_produce(frame, request);
         };
         self.finish_run()?;
-        if self.run.waits_for_disk() || self.awaits_responses(row, &frame) {
+        let is_next = !self.run.waits_for_disk() && !self.awaits_responses(row, &frame);
+        let admission = is_next.then(|| self.place.admit(row, frame.size, || self.vitals.is_of_node())).flatten();
+        self.awaits_turn = is_next && admission.is_none();
+        let Some(admission) = admission else {
             self.postponed = Some(Box::new((row, frame, request)));
             return Ok(());
-        }
+        };
         let ctx = Context {
             broker: &self.broker,
             connection: &self.info,
@@ -398,7 +410,7 @@ impl Connection {
         let (request, out) = (Some(request), self.responses.place());
         let start = out.len();
         let serve = || serve(&ctx, frame.correlation_id, frame.body, out);
-        match large_requests::serve(&self.broker.large_requests, row, frame.size, serve) {
+        match self.place.serve(row, admission, serve) {
             Served::Answered => {
                 self.responses.end(request, start);
                 self.take_pause();

@@ -151,3 +151,36 @@ fn each_step_of_authentication_restarts_its_deadline_up_to_a_total() {
     assert_eq!(lifetime_with_slow_steps(3).as_secs(), 28);
     assert_eq!(lifetime_with_slow_steps(100).as_secs(), limits::LOGIN_TOTAL.as_secs());
 }
+
+#[test]
+fn a_scan_without_a_turn_delays_only_its_own_connection() {
+    /// ListGroups 0, with the correlation id 7.
+    const LIST_GROUPS: &[u8] = b"\0\0\0\x0a\0\x10\0\0\0\0\0\x07\xff\xff";
+    async fn next_correlation_id(client: &mut TcpStream) -> i32 {
+        let mut response = vec![0; client.read_u32().await.unwrap() as usize];
+        client.read_exact(&mut response).await.unwrap();
+        i32::from_be_bytes(*response.first_chunk().unwrap())
+    }
+    let (threads, broker, _) = scene();
+    threads.block_on(async {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let connect = async |requests: &[u8]| {
+            let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+            let (stream, _) = listener.accept().await.unwrap();
+            let info = info(&stream, None);
+            client.write_all(requests).await.unwrap();
+            tokio::spawn(run(Stream::Plain(stream), info, Arc::default(), broker.broker().clone(), now()));
+            client
+        };
+        let turns = &broker.broker().large_requests;
+        let taken = turns.acquire_many(turns.available_permits() as u32).await.unwrap();
+        let mut scanning = connect(&[API_VERSIONS, LIST_GROUPS, API_VERSIONS].concat()).await;
+        assert_eq!(next_correlation_id(&mut scanning).await, 1);
+        assert_eq!(next_correlation_id(&mut connect(API_VERSIONS).await).await, 1);
+        assert_eq!(scanning.try_read(&mut [0]).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+
+        drop(taken);
+        assert_eq!(next_correlation_id(&mut scanning).await, 7);
+        assert_eq!(next_correlation_id(&mut scanning).await, 1);
+    });
+}
