@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use jackdaw_broker_core::config::{MirrorMode, TopicConfig};
+use jackdaw_broker_core::config::{Config, MirrorMode, TopicConfig};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::machine::News;
 use jackdaw_broker_core::metadata::mirrors::{MirrorState, Mirrors};
@@ -42,7 +42,8 @@ impl Hosting {
             self.quorum.look(|machine| (Arc::new(machine.catalog().image().clone()), self.quorum.news().take()));
         let before = std::mem::replace(&mut update.registry.image, image.clone());
         update.registry.removed_credentials = Arc::new(touched.removed_credentials);
-        let new_defaults = self.follow_configs(&before, &image);
+        let replaced = self.follow_configs(&before, &image);
+        let new_defaults = replaced.as_ref().is_some_and(|it| !TopicConfig::resolves_equally(it, &self.config.load()));
         self.view.learn(&image);
         if at_startup {
             // By this very image: the logs of a topic that was deleted just now would block the next one of its name.
@@ -101,7 +102,7 @@ impl Hosting {
         }
         let is_same =
             Arc::ptr_eq(&before.access.acls, &image.access.acls) && Arc::ptr_eq(&before.brokers, &image.brokers);
-        if !is_same || new_defaults {
+        if !is_same || replaced.is_some() {
             update.registry.invalidations.add_all();
         }
         update.publish();
@@ -112,21 +113,20 @@ impl Hosting {
         self.view.is_of_former_life(image) && image.is_active(self.node_id)
     }
 
-    /// Applies the dynamic settings of this broker. Returns whether they changed, and with them the defaults of topics.
-    fn follow_configs(&self, before: &Image, image: &Image) -> bool {
+    /// Applies the dynamic settings of this broker. If they have changed, returns the configuration that they replace.
+    fn follow_configs(&self, before: &Image, image: &Image) -> Option<Arc<Config>> {
         let node = self.node_id;
         if before.cluster_configs == image.cluster_configs
             && before.broker_configs.get(&node) == image.broker_configs.get(&node)
         {
-            return false;
+            return None;
         }
         let (all, own) = layers(image, node);
         let (config, dropped) = self.config.load().with_stored_dynamic(all, own);
         for error in dropped {
             tracing::warn!(%error, "ignoring a dynamic setting that is invalid on this node");
         }
-        self.config.store(Arc::new(config));
-        true
+        Some(self.config.swap(Arc::new(config)))
     }
 }
 

@@ -129,6 +129,13 @@ impl TopicConfig {
         Self::read(overrides, &broker.values)
     }
 
+    /// Whether every topic has the same settings with both configurations of a broker, whatever its overrides.
+    pub fn resolves_equally(one: &Config, other: &Config) -> bool {
+        // One default can hide another in `topic_defaults`, and a topic may override only the first.
+        one.topic_defaults == other.topic_defaults
+            && table::topic().keys().all(|name| inherited(name, &one.values) == inherited(name, &other.values))
+    }
+
     /// How the Schema Registry restricts producers, if it does.
     #[inline]
     pub fn schema_policy(&self) -> Option<SchemaPolicy> {

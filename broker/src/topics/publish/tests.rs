@@ -49,3 +49,18 @@ async fn an_isr_change_settles_one_partition_of_a_large_topic() {
     assert_eq!(cost(topics, Record::PartitionChanged { id, partition: 500, state }).0, 1);
     assert!(Arc::ptr_eq(before.replicas.hosted(), topics.topic("large").unwrap().replicas.hosted()));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_setting_settles_partitions_only_if_topics_inherit_it() {
+    let broker = TestBroker::start(&[]).await;
+    let topics = &broker.broker().topics;
+    topics.change(|_| (vec![elsewhere("large".to_owned(), Uuid::new_v4(), 1000)], ())).unwrap();
+    let set = |name: &str| {
+        let configs = [(name.to_owned(), "1000000".to_owned())].into();
+        cost(topics, Record::BrokerConfigsChanged { broker: None, configs }).0
+    };
+    assert_eq!(set("max.connections"), 0);
+    assert_eq!(broker.broker().config().max_connections, 1_000_000);
+    assert!(set("log.retention.ms") >= 1000);
+    assert_eq!(topics.topic("large").unwrap().config.retention_ms, 1_000_000);
+}
