@@ -53,7 +53,8 @@ def authenticate(stage: Stage, mechanism: str, credentials: str) -> Connection:
 
 def renew_files(stage: Stage, keystore: Path, keys: Path) -> None:
     content, names = new_keystore(), stage.data.names("key", stage.data.bulk)
-    with task_rows(stage, CERTIFICATES, window_s=WINDOW_S):
+    # The broker applies a file when two checks have found the same content.
+    with task_rows(stage, CERTIFICATES, window_s=2 * WINDOW_S):
         replace(keystore, content)
     host, port = stage.broker.addresses["SSL"].split(":")
     expect(ssl.get_server_certificate((host, int(port))).encode() in content, "the new certificate")
