@@ -133,6 +133,8 @@ function subjectOf(of, url, { section, row, second }) {
 }
 
 const AGE_TOLERANCE_SECONDS = 10;
+/** How long the console may reuse the doctor's verdict on a busy machine. */
+const VERDICT_AGE_SECONDS = 120;
 const NOTATIONS = { exact: "", "at-least": ">=", "at-most": "<=", stale: "~" };
 
 /** The JSON has no bounds. So with a fault, the page may be less certain than it, but never more. `readAt` is the page's time. */
@@ -190,7 +192,7 @@ async function compareFigures(ui, cluster, state, pages, { isDegraded = false } 
 
   for (const [name, path] of Object.entries(pages)) {
     const attempt = () => compare(name, path).catch((error) => (results.clear(), Promise.reject(error)));
-    await ui.check(`${state}-${name}`, () => cluster.eventually(attempt, 45));
+    await ui.check(`${state}-${name}`, () => cluster.eventually(attempt, path === "/" ? 45 + VERDICT_AGE_SECONDS : 45));
   }
   return (page, name, row) => {
     const { certainty, value } = shown[page].find((it) => it.name === name && it.row === row) ?? assert.fail(`${page} has no ${name} of ${row}`);
