@@ -15,9 +15,10 @@ declare -gA subsets=(
   [zookeeper]='commands zookeeper_bridge::'
 )
 # More for programs that mostly wait. A program runs two clusters at a time, so further tests would spend their time limit in a queue.
+# So would those that start Apache Kafka, which takes about 10 CPU seconds each time.
 # The others run one test for each core, but two at least, because only then does a program report its slow tests.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) > 2 ? $(nproc) : 2))}
-declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [kafka]=12 [availability]=3)
+declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [kafka]=4 [availability]=3)
 
 # Randomized tests run a range of seeds from this one, after their fixed seeds (tests/cargo/seeds).
 export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
