@@ -11,7 +11,7 @@ from pathlib import Path
 
 from messages import Connection
 from side_stages import MARGIN_S, side_stage, task_rows, time_out_together
-from stage import PASSWORD, Stage, Step, expect
+from stage import PASSWORD, Stage, Step, expect, wait_until
 
 CERTIFICATES = "task certificates: a new keystore"
 KEYS = "task signing-keys: a new set of keys"
@@ -43,33 +43,36 @@ def replace(file: Path, content: bytes) -> None:
     new.replace(file)
 
 
-def authenticate(stage: Stage, mechanism: str, credentials: str) -> Connection:
-    connection = Connection(stage.broker.addresses["SASL_PLAINTEXT"])
+def authenticates(connection: Connection, mechanism: str, credentials: str) -> bool:
     connection.call("SaslHandshake", {"mechanism": mechanism})
-    response = connection.call("SaslAuthenticate", {"auth_bytes": credentials.encode()})
-    expect(not response.auth_bytes, f"authentication instead of {response.auth_bytes}")
-    return connection
+    return not connection.call("SaslAuthenticate", {"auth_bytes": credentials.encode()}).auth_bytes
+
+
+def accepts_token(stage: Stage, token: str) -> bool:
+    connection = Connection(stage.broker.addresses["SASL_PLAINTEXT"])
+    with closing(connection.socket):
+        return authenticates(connection, "OAUTHBEARER", f"n,,\1auth=Bearer {token}\1\1")
 
 
 def renew_files(stage: Stage, keystore: Path, keys: Path) -> None:
     content, names = new_keystore(), stage.data.names("key", stage.data.bulk)
+    host, port = stage.broker.addresses["SSL"].split(":")
     # The broker applies a file when two checks have found the same content.
     with task_rows(stage, CERTIFICATES, window_s=2 * WINDOW_S):
         replace(keystore, content)
-    host, port = stage.broker.addresses["SSL"].split(":")
-    expect(ssl.get_server_certificate((host, int(port))).encode() in content, "the new certificate")
-    published = key_set(content, names)
-    with task_rows(stage, KEYS, window_s=WINDOW_S):
-        replace(keys, published)
-    now = int(time.time())
+        wait_until(lambda: ssl.get_server_certificate((host, int(port))).encode() in content, "the certificate", pause_s=1)
+    published, now = key_set(content, names), int(time.time())
     claims = {"sub": "admin", "iss": "bench", "aud": "bench", "iat": now, "exp": now + 600}
     signed = ".".join(encoded(json.dumps(it).encode()) for it in ({"alg": "RS256", "kid": names[-1]}, claims))
     signature = encoded(openssl(f"dgst -sha256 -sign '{keystore}'", signed.encode()))
-    authenticate(stage, "OAUTHBEARER", f"n,,\1auth=Bearer {signed}.{signature}\1\1").socket.close()
+    with task_rows(stage, KEYS, window_s=WINDOW_S):
+        replace(keys, published)
+        wait_until(lambda: accepts_token(stage, f"{signed}.{signature}"), "the keys", pause_s=1)
 
 
 def expire_tokens(stage: Stage) -> None:
-    connection, tokens = authenticate(stage, "PLAIN", f"\0admin\0{PASSWORD}"), []
+    connection, tokens = Connection(stage.broker.addresses["SASL_PLAINTEXT"]), []
+    expect(authenticates(connection, "PLAIN", f"\0admin\0{PASSWORD}"), "authentication")
 
     def create(_: str, lifetime_ms: int) -> None:
         request = {"owner_principal_type": None, "owner_principal_name": None, "max_lifetime_ms": lifetime_ms}
