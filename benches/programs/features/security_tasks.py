@@ -57,10 +57,11 @@ def accepts_token(stage: Stage, token: str) -> bool:
 def renew_files(stage: Stage, keystore: Path, keys: Path) -> None:
     content, names = new_keystore(), stage.data.names("key", stage.data.bulk)
     host, port = stage.broker.addresses["SSL"].split(":")
+    address = host, int(port)
     # The broker applies a file when two checks have found the same content.
     with task_rows(stage, CERTIFICATES, window_s=2 * WINDOW_S):
         replace(keystore, content)
-        wait_until(lambda: ssl.get_server_certificate((host, int(port))).encode() in content, "the certificate", pause_s=1)
+        wait_until(lambda: ssl.get_server_certificate(address).encode() in content, "the certificate", pause_s=1)
     published, now = key_set(content, names), int(time.time())
     claims = {"sub": "admin", "iss": "bench", "aud": "bench", "iat": now, "exp": now + 600}
     signed = ".".join(encoded(json.dumps(it).encode()) for it in ({"alg": "RS256", "kid": names[-1]}, claims))
