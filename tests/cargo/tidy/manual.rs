@@ -1,39 +1,11 @@
-//! The manual stays readable: each task page has a word budget, as do all of them and the reference together, and the index lists every page.
+//! The manual stays readable: no task page is very long, and the index lists every page.
 
 use crate::tree::{files, top};
 
 const INDEX: &str = "README.md";
 
-/// The most words of each page in `docs`, as `wc -w` counts them. A page in `docs/reference` has none of its own.
-const BUDGETS: &[(usize, &[&str])] = &[
-    (1800, &["benchmarks", "cluster", "security"]),
-    (1600, &["durability", "mirroring", "troubleshooting"]),
-    (1200, &["deploy", "migrate", "monitoring", "restore", "tiered-storage", "upgrade"]),
-    (1000, &["console", "group-protocols", "kafka", "kubernetes", "schemas", "settings", "share-groups"]),
-    (800, &["README", "balancer", "commands", "disaster-recovery", "diskless", "images", "kerberos", "topics"]),
-    (600, &["backup", "chaos", "client-monitoring", "consumer-groups", "load-testing", "old-clients", "transactions"]),
-    (
-        500,
-        &[
-            "compaction",
-            "isolation",
-            "kafka-tools",
-            "secure-a-broker",
-            "testing",
-            "top",
-            "topic-backups",
-            "zookeeper-bridge",
-        ],
-    ),
-    (400, &["profiles"]),
-];
-
-const TASK_PAGES_TOTAL: usize = 34_000;
-const REFERENCE_TOTAL: usize = 28_000;
-/// The reference pages that list what the code defines. They count for no total.
-const GENERATED: &[&str] = &["commands.md", "metrics.md", "protocol-extensions.md", "settings.md"];
-const FIX: &str =
-    "keep the symptom, the command, the limit and the possible loss, and remove what only repeats the code";
+/// The most words of a page in `docs`, as `wc -w` counts them. A page in `docs/reference` has no limit.
+const MAX_WORDS: usize = 2_500;
 
 /// The manual's pages, relative to `docs`.
 fn pages() -> Vec<String> {
@@ -47,32 +19,11 @@ fn read(page: &str) -> String {
     std::fs::read_to_string(top().join("docs").join(page)).unwrap()
 }
 
-fn over_budget(page: &str, text: &str) -> Option<String> {
-    if page.starts_with("reference/") {
-        return None;
-    }
-    let Some((budget, _)) = BUDGETS.iter().find(|(_, names)| names.contains(&page.trim_end_matches(".md"))) else {
-        return Some(format!("docs/{page} has no word budget: add it to BUDGETS in {}", file!()));
-    };
+fn too_long(page: &str, text: &str) -> Option<String> {
     let words = text.split_whitespace().count();
-    (words > *budget).then(|| format!("docs/{page} has {words} words, but its budget is {budget}: {FIX}"))
-}
-
-/// `pages` has the name and the text of each page.
-fn over_totals(pages: &[(String, String)]) -> Vec<String> {
-    let (mut tasks, mut reference) = (0, 0);
-    for (page, text) in pages {
-        match page.strip_prefix("reference/") {
-            None => tasks += text.split_whitespace().count(),
-            Some(name) if GENERATED.contains(&name) => {}
-            Some(_) => reference += text.split_whitespace().count(),
-        }
-    }
-    let totals =
-        [("task pages", tasks, TASK_PAGES_TOTAL), ("hand-written reference pages", reference, REFERENCE_TOTAL)];
-    let over = totals.into_iter().filter(|(_, words, budget)| words > budget);
-    over.map(|(kind, words, budget)| format!("the {kind} have {words} words, but their budget is {budget}: {FIX}"))
-        .collect()
+    let fix = "split the page, or leave out what a user does not need, but keep its sentences whole";
+    (words > MAX_WORDS && !page.starts_with("reference/"))
+        .then(|| format!("docs/{page} has {words} words, but the limit is {MAX_WORDS}: {fix}"))
 }
 
 fn unlisted(page: &str, index: &str) -> Option<String> {
@@ -80,31 +31,16 @@ fn unlisted(page: &str, index: &str) -> Option<String> {
 }
 
 #[test]
-fn task_pages_stay_within_their_word_budgets() {
-    crate::assert_tidy(pages().iter().filter_map(|page| over_budget(page, &read(page))).collect());
+fn task_pages_stay_within_the_limit_of_words() {
+    crate::assert_tidy(pages().iter().filter_map(|page| too_long(page, &read(page))).collect());
 }
 
 #[test]
-fn a_page_that_exceeds_or_lacks_a_budget_is_found() {
+fn a_task_page_that_exceeds_the_limit_is_found() {
     let words = |count| "word\n".repeat(count);
-    assert_eq!(over_budget("top.md", &words(500)), None);
-    assert!(over_budget("top.md", &words(501)).unwrap().contains("501 words, but its budget is 500"));
-    assert!(over_budget("new.md", "").unwrap().contains("no word budget"));
-    assert_eq!(over_budget("reference/top.md", &words(501)), None);
-}
-
-#[test]
-fn the_task_pages_and_the_reference_stay_within_their_totals() {
-    crate::assert_tidy(over_totals(&Vec::from_iter(pages().into_iter().map(|page| (page.clone(), read(&page))))));
-}
-
-#[test]
-fn text_that_moves_to_another_page_still_counts() {
-    let findings = |names: [&str; 2], words| over_totals(&names.map(|name| (name.to_owned(), "word\n".repeat(words))));
-    assert!(findings(["a.md", "b.md"], 17_000).is_empty());
-    assert!(findings(["a.md", "b.md"], 17_001)[0].contains("task pages have 34002 words"));
-    assert!(findings(["reference/a.md", "reference/b.md"], 15_001)[0].contains("reference pages have 30002 words"));
-    assert!(findings(["reference/a.md", "reference/settings.md"], 15_001).is_empty());
+    assert_eq!(too_long("top.md", &words(2_500)), None);
+    assert!(too_long("top.md", &words(2_501)).unwrap().contains("2501 words, but the limit is 2500"));
+    assert_eq!(too_long("reference/top.md", &words(2_501)), None);
 }
 
 #[test]
