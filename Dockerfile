@@ -10,7 +10,7 @@ RUN packaging/make image && mv target/packages/image /context && rm -rf target
 # The rest equals /context/Dockerfile, but copies from the stage above. tests/packages/release compares the two.
 FROM scratch AS bare
 COPY --from=build /context/root /
-ARG JACKDAW_VERSION=0.5.0
+ARG JACKDAW_VERSION=0.6.0
 ARG JACKDAW_COMMIT=
 LABEL org.opencontainers.image.title="Jackdaw" \
       org.opencontainers.image.description="A Kafka-compatible broker" \
