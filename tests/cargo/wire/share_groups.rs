@@ -158,7 +158,7 @@ fn offsets_are_altered_and_deleted_only_in_an_empty_group() {
     assert_eq!(it.alter("missing", &[1]), [UNKNOWN_TOPIC_OR_PARTITION]);
     assert_eq!(it.alter(TOPIC, &[4, -2, 0]), [0, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION]);
     it.join(2);
-    assert_eq!(it.offsets(None), [(4, 6), (-1, -1)], "joining keeps the altered offset");
+    assert_eq!(it.offsets(None), [(4, 6), (0, 0)], "joining keeps the altered offset");
     assert_eq!([it.alter(TOPIC, &[0])[0], it.delete_offsets(), it.delete_group()], [NON_EMPTY_GROUP; 3]);
 
     let (epoch, _) = it.read(0).unwrap();
@@ -192,6 +192,24 @@ fn a_deleted_group_and_a_recreated_topic_start_without_state() {
     purge.args(["topic", "purge", TOPIC, "--yes", "-b", &it.broker.address().to_string()]);
     commands::run(&mut purge, "").expect(0);
     it.broker.wait_for("two tombstones", || requests::list_offset(&mut it.client, STATE, 0, -1) == end + 3);
+}
+
+#[test]
+fn an_added_partition_starts_at_the_beginning_and_a_new_topic_follows_the_reset_strategy() {
+    let mut it = Fixture::start();
+    it.join(2);
+    requests::add_partitions(&mut it.client, TOPIC, 3);
+    requests::produce(&mut it.client, TOPIC, 2, &Batch::of(["job"; 7]));
+    it.join(3);
+    assert_eq!(it.offsets(None), [(-1, -1), (-1, -1), (0, 7)], "{DATA_LOSS}");
+
+    requests::create_topic(&mut it.client, "mails", 1);
+    requests::produce(&mut it.client, "mails", 0, &Batch::of(["old"]));
+    let subscribe = heartbeat(GROUP, "a", 0, &[TOPIC, "mails"]);
+    it.broker.wait_for("the assignment", || assigned(&it.client.call(1, &subscribe)) == 4);
+    let mut offsets = it.offsets(None);
+    offsets.sort_unstable();
+    assert_eq!(offsets, [(-1, -1), (-1, -1), (-1, -1), (0, 7)]);
 }
 
 #[test]

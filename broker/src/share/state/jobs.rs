@@ -151,14 +151,14 @@ async fn run(
     report.deletions = delete(broker, group, &plan.delete).await;
     outcome.deleted = report.deletions.iter().filter(|(_, result)| result.is_ok()).map(|(topic, _)| *topic).collect();
     let (deletions, state_epoch) = (&report.deletions, plan.state_epoch);
+    let added = &plan.added;
     let results = call_each(keys(group, &plan.initialize), |key| {
         let id = (key.topic_id, key.partition);
         let altered = resets.get(&id).cloned().zip(epochs.get(&id).cloned());
         async move {
             deletions.get(&key.topic_id).cloned().unwrap_or(Ok(()))?;
             let Some(((start_offset, history), stored_epoch)) = altered else {
-                let had_state = initialized.get(&key.topic_id).is_some_and(|indexes| indexes.contains(&key.partition));
-                return initialize_partition(broker, &key, state_epoch, had_state).await;
+                return initialize_partition(broker, &key, state_epoch, Absence::of(&key, initialized, added)).await;
             };
             // Imported state can have a higher epoch than its group. A concurrent rewind takes the next epoch, and must lose.
             let state_epoch = state_epoch.max(stored_epoch?.saturating_add(2));
@@ -234,25 +234,52 @@ async fn alter_partition(
     if stored.start_offset == start_offset { Ok(()) } else { Err(StateError::FencedStateEpoch) }
 }
 
+/// Why a partition can lack state, which decides where the group starts in it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Absence {
+    /// The group begins to consume the topic.
+    NewTopic,
+    /// The partition was added to a topic that the group consumes.
+    AddedPartition,
+    /// The partition had state.
+    LostState,
+}
+
+impl Absence {
+    fn of(key: &ShareKey, initialized: &Assignment, added: &Assignment) -> Absence {
+        let is_in = |set: &Assignment| set.get(&key.topic_id).is_some_and(|indexes| indexes.contains(&key.partition));
+        if is_in(initialized) {
+            Absence::LostState
+        } else if is_in(added) {
+            Absence::AddedPartition
+        } else {
+            Absence::NewTopic
+        }
+    }
+}
+
 /// Creates the partition's state if it is missing.
 async fn initialize_partition(
     broker: &Arc<Broker>,
     key: &ShareKey,
     state_epoch: i32,
-    had_state: bool,
+    absence: Absence,
 ) -> Result<(), StateError> {
     let stored = call(broker, key, Command::Summary).await?;
     if (stored.state_epoch, stored.start_offset) != (NO_STATE_EPOCH, UNINITIALIZED_OFFSET) {
         return Ok(());
     }
-    if had_state && LOSS_LOG.is_due(broker.clock.coarse_ms()) {
+    if absence == Absence::LostState && LOSS_LOG.is_due(broker.clock.coarse_ms()) {
         tracing::warn!(
             group = ?key.group, topic_id = %key.topic_id, partition = key.partition,
             "the state of a share partition is missing: delivering its records again from the log start offset"
         );
     }
-    // `share.auto.offset.reset` would skip the records that the lost state had not finished.
-    let start_offset = if had_state { 0 } else { UNINITIALIZED_OFFSET };
+    let start_offset = match absence {
+        Absence::NewTopic => UNINITIALIZED_OFFSET,
+        // `share.auto.offset.reset` would skip records that the group has not finished.
+        Absence::AddedPartition | Absence::LostState => 0,
+    };
     match call(broker, key, Command::Initialize { state_epoch, start_offset }).await {
         Ok(_) | Err(StateError::FencedStateEpoch) => Ok(()),
         Err(error) => Err(error),

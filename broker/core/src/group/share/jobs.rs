@@ -43,6 +43,9 @@ pub struct JobPlan {
     pub delete: BTreeSet<Uuid>,
     /// The partitions to initialize, unless the deletion of their topic failed.
     pub initialize: Assignment,
+    /// Those of them that are new in a topic that the group already knows. They start at the beginning (KAFKA-20742), because
+    /// producers can write to them before the group notices them.
+    pub added: Assignment,
     /// The state epoch of new state.
     pub state_epoch: i32,
 }
@@ -145,7 +148,12 @@ impl ShareGroup {
         if !self.members.is_empty() {
             subtract(&mut initialize, &partitions.initialized);
         }
-        partitions.begin_initializing(&initialize);
+        let added = if *job == Job::Initialize { partitions.added(&initialize) } else { Assignment::new() };
+        // Added partitions get no intent, so that a retry still recognizes them. They need none, because the state of a known
+        // topic is deleted for all of its partitions.
+        let mut intent = initialize.clone();
+        subtract(&mut intent, &added);
+        partitions.begin_initializing(&intent);
         // Altered state needs a new state epoch, and a new group needs a record.
         self.store(partitions, matches!(job, Job::Alter(_) | Job::Copy(_)), cx)?;
         if *job == Job::Initialize && self.jobs.is_verification_due(cx.now_ms()) {
@@ -155,7 +163,7 @@ impl ShareGroup {
             self.jobs.verified_ms = Some(cx.now_ms());
         }
         self.jobs.start(token, cx);
-        Ok(JobPlan { delete: self.partitions.deleting.clone(), initialize, state_epoch: self.epochs.group })
+        Ok(JobPlan { delete: self.partitions.deleting.clone(), initialize, added, state_epoch: self.epochs.group })
     }
 
     pub(super) fn finish_job(

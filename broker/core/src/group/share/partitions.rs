@@ -41,6 +41,15 @@ impl StatePartitions {
         missing
     }
 
+    /// Those of `partitions` that the group does not know, although it knows others of their topic.
+    pub(super) fn added(&self, partitions: &Assignment) -> Assignment {
+        let known = self.all();
+        let mut added = partitions.clone();
+        added.retain(|topic, _| known.contains_key(topic));
+        subtract(&mut added, &known);
+        added
+    }
+
     /// What a group with these partitions needs if it subscribes to `topics`.
     pub(super) fn demand(&self, topics: &Topics) -> Demand {
         let with_state = self.initialized.iter().chain(&self.initializing);

@@ -131,6 +131,23 @@ fn new_partitions_and_their_initialization_share_an_epoch() {
 }
 
 #[test]
+fn retries_and_failovers_do_not_confuse_added_partitions_with_those_of_a_new_topic() {
+    let mut world = World::new();
+    let topic = world.create_topic("jobs", 2);
+    join(&mut world, "a");
+    assert_eq!(begin(&mut world, TOKEN, &Job::Initialize).unwrap().added, Assignment::new());
+    finish(&mut world, &JobOutcome { initialized: partitions(topic, [0]), ..JobOutcome::default() }).unwrap();
+    world.create_topic("jobs", 4);
+    for _ in 0..2 {
+        let plan = begin(&mut world, TOKEN, &Job::Initialize).unwrap();
+        assert_eq!((plan.initialize, plan.added), (partitions(topic, 0..4), partitions(topic, 2..4)));
+        world.reload();
+    }
+    run(&mut world, &Job::Initialize);
+    assert_eq!(beat(&mut world, "a").assignment, Some(partitions(topic, 0..4)));
+}
+
+#[test]
 fn a_new_epoch_does_not_repeat_an_unchanged_assignment() {
     let (mut world, _) = stable();
     let epoch = send(&mut world, request("b", 0, Some(&["other"]))).unwrap().member_epoch;
