@@ -214,6 +214,14 @@ groups:
           summary: "Share group {{ $labels.sharegroup }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
           description: The group's consumers are stopped or too slow.
 
+      - alert: JackdawShareRecordsDropped
+        expr: sum by (job, sharegroup, topic) (jackdaw_sharegroup_dropped_records) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Share group {{ $labels.sharegroup }} has dropped {{ $value }} records of {{ $labels.topic }}"
+          description: They reached the delivery limit without being accepted, and the group has no dead-letter topic.
+
       - alert: JackdawRecordsAtRisk
         expr: sum by (job, group, topic) (jackdaw_retention_records_at_risk) > 0
         for: 5m

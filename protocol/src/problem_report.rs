@@ -14,6 +14,36 @@ pub struct ProblemReport {
     pub uncleanable: Partitions,
     /// The listeners that do not use their current TLS files or settings.
     pub rejected_tls: Vec<RejectedTls>,
+    /// The records that share groups have recently archived at the delivery limit, without a dead letter. Releases before
+    /// 0.6.0 do not report them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dropped_records: Option<DroppedRecords>,
+}
+
+/// The records that share groups have dropped on one broker.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DroppedRecords {
+    /// Some share partitions whose group and topic the principal may describe.
+    pub partitions: Vec<DroppedInPartition>,
+    /// The number of records in all others.
+    pub other_records: u64,
+}
+
+/// The records that one share group has dropped in one partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DroppedInPartition {
+    /// The share group.
+    pub group: String,
+    /// The topic.
+    pub topic: String,
+    /// The partition's index.
+    pub partition: i32,
+    /// The number of records.
+    pub records: u64,
+    /// The lowest of their offsets.
+    pub first_offset: i64,
 }
 
 /// The partitions that have one problem.

@@ -79,6 +79,8 @@
 //! - **Partitions that connections keep between fetches without a session**: another 500,000.
 //! - **Share sessions; share partitions on their leader**: `group.share.max.share.sessions`, with 500,000 partitions in
 //!   all; 100,000, each with at most one range for each offset of its window. Each KiB of its group id counts as one more.
+//! - **Counters of share groups; reports of their dropped records**: 5,000 pairs of a group and a topic; the latest 1,000
+//!   share partitions.
 //! - **Quota meters**: 10,000 for each quota, with 256 bytes of each name; further clients of a user share one.
 //! - **Client telemetry**: 16,384 instances, and 20,000 series in all.
 //! - **Log directories requested for partitions that do not exist**: 10,000, with names of at most 249 bytes.

@@ -14,6 +14,7 @@ use super::errors::Failure;
 use super::shared::share_session::{self, Member, Results, Status};
 use super::{ConnectionInfo, Context, Handler, Reply};
 use crate::broker::Broker;
+use crate::share::leader::partition::SessionEnd;
 
 impl Handler for ShareAcknowledgeRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ShareAcknowledgeResponse> {
@@ -63,7 +64,7 @@ fn acknowledge(request: ShareAcknowledgeRequest, ctx: &Context<'_>) -> Result<(R
         }
     }
     if request.share_session_epoch == FINAL_EPOCH {
-        member.session.lock().close();
+        member.session.lock().close(SessionEnd::Closed, share_session::now_ms(ctx.broker));
     }
     Ok((results, member.settings.config.record_lock_duration_ms))
 }

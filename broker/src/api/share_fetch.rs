@@ -33,7 +33,7 @@ use crate::clients::racks;
 use crate::net::Outgoing;
 use crate::partition::traffic::{Cause, Flow};
 use crate::share;
-use crate::share::leader::partition::{Admission, Attachment, ShareError, Visit, Wanted};
+use crate::share::leader::partition::{Admission, Attachment, SessionEnd, ShareError, Visit, Wanted};
 use crate::share::leader::session::SessionState;
 use crate::share::leader::turns::PartitionId;
 use crate::share::partition_task;
@@ -435,7 +435,7 @@ fn update_session(
     let mut state = member.session.lock();
     let (number, before) = (state.begin_fetch(), state.retained_count());
     if epoch == FINAL_EPOCH {
-        state.close();
+        state.close(SessionEnd::Closed, share_session::now_ms(broker));
         return Ok(number);
     }
     state.update(added, forgotten, epoch == INITIAL_EPOCH);
@@ -447,7 +447,7 @@ fn update_session(
         if let Err(failure) = resized {
             let _ = sessions.close(&member.key);
             drop(sessions);
-            state.close();
+            state.close(SessionEnd::Failed, share_session::now_ms(broker));
             return Err(failure);
         }
     }

@@ -78,6 +78,8 @@ pub(crate) fn render(broker: &Broker, readings: &Readings, mut scrape: Scrape) -
     quorum::collect(&mut scrape, broker, &readings.rates);
     partitions::collect(&mut scrape, broker, &hosted);
     groups::collect(&mut scrape, broker, &hosted.image, readings.lag.as_deref());
+    broker.share_leader.counters.collect(&mut scrape);
+    broker.share_leader.drops.collect(broker.clock.monotonic().as_millis() as u64, &mut scrape);
     mirrors::collect(&mut scrape, broker, &hosted);
     tiering::collect(&mut scrape, broker, &hosted);
     restore::collect(&mut scrape, broker, &hosted);

@@ -158,7 +158,7 @@ impl Drop for Registration {
         let (broker, id) = (&self.broker, self.id);
         broker.retained_fetches.take(id);
         broker.fetch_sessions.connection_closed(id);
-        broker.share_leader.connection_closed(id);
+        broker.share_leader.connection_closed(id, broker.clock.monotonic().as_millis() as u64);
         broker.connections.leave(id);
         broker.members.connection_closed(broker.clock.monotonic(), id);
     }

@@ -1,5 +1,7 @@
 //! What a partition's leader keeps for share groups: the sessions of members, and the share partitions that they fetch.
 //!
+//! - `counters`: the metrics of acknowledgements, expired locks and archived records.
+//! - `drops`: the records that were recently archived at the delivery limit without a dead letter.
 //! - `partition`: one share partition, with its reads from the log.
 //! - `session`: the partitions of one member.
 //! - `turns`: the order in which waiting members get records.
@@ -33,6 +35,8 @@
 //!   backoff or pending write. A new session waits until the loaded state is compared with the stored one, because the group's
 //!   offsets may have been altered.
 
+pub(crate) mod counters;
+pub(crate) mod drops;
 pub(crate) mod partition;
 pub(crate) mod session;
 pub(crate) mod turns;
@@ -42,7 +46,6 @@ use std::sync::Arc;
 
 use jackdaw_broker_core::budget::{Claim, LogThrottle, Shares};
 use jackdaw_broker_core::config::Config;
-use jackdaw_broker_core::config::group::backoff::RedeliveryBackoff;
 use jackdaw_broker_core::metadata::features::{DEAD_LETTERS_LEVEL, SHARE_VERSION};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::share::partition::Limits;
@@ -50,7 +53,9 @@ use jackdaw_broker_core::share::session::Sessions;
 use jackdaw_broker_core::share::state::ShareKey;
 use parking_lot::Mutex;
 
-use partition::{Attachment, LedPartition, Settings, ShareError};
+use counters::Counters;
+use drops::Drops;
+use partition::{Attachment, LedPartition, SessionEnd, Settings, ShareError};
 use session::Session;
 use turns::Inbox;
 
@@ -74,6 +79,8 @@ struct Partitions {
 #[derive(Default)]
 pub(crate) struct ShareLeader {
     pub(crate) sessions: Mutex<Sessions<Arc<Session>>>,
+    pub(crate) counters: Counters,
+    pub(crate) drops: Drops,
     partitions: Mutex<Partitions>,
     shares: Arc<Shares>,
     limit_log: LogThrottle,
@@ -81,15 +88,15 @@ pub(crate) struct ShareLeader {
 
 /// The current settings of a share group.
 pub(crate) fn settings(config: &Config, image: &Image, group: &str) -> Settings {
-    let overrides = image.group_configs.get(group);
-    let config = config.share_groups.of_group(overrides);
+    let config = config.share_groups.of_group(image.group_configs.get(group));
     let limits = Limits {
         delivery_count: config.delivery_count_limit,
         record_locks: config.partition_max_record_locks.into(),
         lock_duration_ms: u64::try_from(config.record_lock_duration_ms).unwrap_or(0),
         has_dead_letters: config.dead_letter_topic.is_some() && SHARE_VERSION.level(image) >= DEAD_LETTERS_LEVEL,
+        backoff: config.redelivery_backoff,
     };
-    Settings { limits, config, backoff: overrides.and_then(RedeliveryBackoff::of_group) }
+    Settings { limits, config }
 }
 
 impl ShareLeader {
@@ -156,9 +163,9 @@ impl ShareLeader {
     }
 
     /// Ends the sessions of a connection, and releases their records.
-    pub(crate) fn connection_closed(&self, connection: u64) {
+    pub(crate) fn connection_closed(&self, connection: u64, now_ms: u64) {
         let sessions = self.sessions.lock().connection_closed(connection);
-        sessions.iter().for_each(|session| session.lock().close());
+        sessions.iter().for_each(|session| session.lock().close(SessionEnd::Failed, now_ms));
     }
 }
 

@@ -10,13 +10,14 @@ use std::time::Duration;
 
 use jackdaw_broker_core::config::group::{SHARE_OFFSET_RESET, ShareOffsetReset};
 use jackdaw_broker_core::controller::restore::predates_restore;
-use jackdaw_broker_core::share::partition::{SharePartition, Update};
-use jackdaw_broker_core::share::state::{DeliveryState, StateError, StateWrite};
+use jackdaw_broker_core::share::partition::{Counts, SharePartition, Update};
+use jackdaw_broker_core::share::state::{StateError, StateWrite};
 use tokio::time::sleep;
 
 use crate::broker::Broker;
 use crate::partition::{FetchWaiter, Partition, Reader};
 use crate::share;
+use crate::share::leader::drops::Dropped;
 use crate::share::leader::partition::{Call, LedPartition, Settings, ShareError};
 use crate::spawn;
 use crate::tiering::reads::Lookup;
@@ -154,6 +155,8 @@ impl Task {
         let (mut call, mut archive): (Job<'_, ()>, Job<'_, ()>) = (None, None);
         let (mut timer, mut timer_ms) = (pin!(sleep(Duration::ZERO)), None);
         let mut watch = None;
+        let counter = self.broker.share_leader.counters.of(&self.led.key.group, self.partition.topic());
+        self.broker.share_leader.drops.forget_if_reset(&self.led.key, state_epoch);
         loop {
             // Registered before the step reads the log, so that no append is missed.
             let (waiter, _) = watch.get_or_insert_with(|| {
@@ -163,6 +166,10 @@ impl Task {
             });
             let now_ms = self.broker.clock.monotonic().as_millis() as u64;
             let Some(work) = self.led.step(&self.settings(), now_ms, call.is_none(), archive.is_none()) else { return };
+            if work.counts != Counts::default() {
+                counter.lock().add_all(&work.counts);
+                self.report_dropped(&work.counts, state_epoch, now_ms);
+            }
             if !work.has_sessions && self.broker.share_leader.close_if_unused(&self.led) {
                 return;
             }
@@ -186,14 +193,17 @@ impl Task {
         }
     }
 
+    fn report_dropped(&self, counts: &Counts, state_epoch: i32, now_ms: u64) {
+        let Some(first_offset) = counts.first_dropped_at_limit else { return };
+        let records = counts.dropped.delivery_limit;
+        let dropped = Dropped { topic: self.partition.topic().clone(), state_epoch, records, first_offset };
+        self.broker.share_leader.drops.add(&self.led.key, dropped, now_ms);
+    }
+
     async fn call(&self, state_epoch: i32, call: Call) {
         match call {
             Call::Write(update, waiters) => {
-                let releases = update.batches.iter().any(|batch| batch.state == DeliveryState::Available);
                 let result = self.write(state_epoch, update).await;
-                if releases && let Some(backoff) = self.settings().backoff {
-                    self.led.delay_released(backoff, self.broker.clock.monotonic().as_millis() as u64);
-                }
                 match &result {
                     Err(error) if is_outdated(error) => self.led.close(None),
                     _ => self.led.end_write(result.is_ok()),

@@ -25,7 +25,7 @@ fn a_dead_node_is_reported_until_it_is_back_in_sync() {
     cluster.produce("orders", 0, &numbered(0, 10));
     cluster.jackdaw(&["group", "reset", "readers", "orders", "--offset", "beginning", "--yes"]);
     assert_eq!(cluster.jackdaw(&["cluster", "health", "--wait", "30s"]), "healthy: 3 nodes, 6 partitions\n");
-    assert_eq!(cluster.jackdaw(&["doctor"]), "no findings; 32 of 32 checks passed\n");
+    assert_eq!(cluster.jackdaw(&["doctor"]), "no findings; 33 of 33 checks passed\n");
     let status: Value = serde_json::from_str(&cluster.jackdaw(&["cluster", "status", "--json"])).unwrap();
     for node in status["nodes"].as_array().unwrap() {
         assert_eq!(node["version"], env!("CARGO_PKG_VERSION"));

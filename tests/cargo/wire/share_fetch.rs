@@ -1,6 +1,7 @@
 //! ShareFetch and ShareAcknowledge.
 
 mod bad_input;
+mod counts;
 mod dead_letters;
 
 use std::sync::{Arc, Mutex, Weak};
@@ -21,6 +22,8 @@ use crate::unique;
 const INVALID_REQUEST: i16 = 42;
 const INVALID_RECORD_STATE: i16 = 121;
 const RENEW: i8 = 4;
+/// Longer than any test waits.
+const LONG_BACKOFF: (&str, &str) = ("share.redelivery.backoff.ms", "300000");
 
 /// A topic of one partition, and a share group of the same name.
 struct Queue {
@@ -29,8 +32,10 @@ struct Queue {
     name: String,
 }
 
+/// Released records are available at once, unless a test gives its group a backoff.
 fn options() -> Options {
     Options::new()
+        .set("group.share.redelivery.backoff.ms", 0)
         .set("share.coordinator.state.topic.num.partitions", 1)
         .set("group.share.min.record.lock.duration.ms", 1000)
         .set(transactions::UNVERIFIED.0, transactions::UNVERIFIED.1)
@@ -209,13 +214,13 @@ fn a_session_keeps_its_locks_when_it_is_reopened_on_another_connection() {
 }
 
 #[test]
-fn closing_a_session_ends_its_waiting_fetch_and_releases_its_records() {
-    let mut queue = Queue::new(&[]);
+fn closing_a_session_ends_its_waiting_fetch_and_releases_its_records_without_a_backoff() {
+    let mut queue = Queue::new(&[LONG_BACKOFF]);
     queue.produce(3);
     let mut a = queue.consumer();
     assert_eq!(a.fetch(500), [(0, 2, 1)]);
     let fetch = a.send_fetch(500);
-    let request = a.acknowledgement(0, 0, &[ACCEPT]).with_share_session_epoch(-1);
+    let request = a.acknowledgement(0, 1, &[ACCEPT, RELEASE]).with_share_session_epoch(-1);
     let close = a.client.send(1, &request);
     assert_eq!(a.receive(fetch), []);
     assert_eq!(a.client.recv::<ShareAcknowledgeRequest>(1, close).responses[0].partitions[0].error_code, 0);
@@ -268,7 +273,38 @@ fn read_committed_skips_aborted_records_and_waits_for_open_transactions() {
     assert_eq!(transactions::end(admin, name, 1, false), 0);
     let (mut a, sent) = queue.waiting_consumer();
     assert_eq!(transactions::end(&mut queue.admin, &queue.name, 2, true), 0);
-    assert_eq!(a.receive(sent), [(1, 3, 1)], "the committed record and both markers");
+    assert_eq!(a.receive(sent), [(1, 1, 1)]);
+}
+
+#[test]
+fn a_transaction_marker_needs_no_acknowledgement() {
+    let mut queue = Queue::new(&[("share.partition.max.record.locks", "100")]);
+    let mut a = queue.consumer();
+    assert_eq!(transactions::write(&mut queue.admin, &queue.name, 1, 0, "aborted"), 0);
+    assert_eq!(a.fetch(500), [(0, 0, 1)], "the group reads uncommitted records");
+    assert_eq!(a.acknowledge(0, 0, &[ACCEPT]), 0);
+    assert_eq!(transactions::end(&mut queue.admin, &queue.name, 1, false), 0);
+    assert_eq!(a.poll(0).acquired_records, []);
+    queue.produce(100);
+    queue.produce(1);
+    assert_eq!(a.fetch(500), [(2, 101, 1)]);
+    assert_eq!(a.acknowledge_and_fetch(2, 101, &[ACCEPT]), [(102, 102, 1)]);
+}
+
+#[test]
+fn a_batch_that_compaction_has_emptied_is_not_delivered() {
+    let mut queue = Queue::on(Arc::new(options().set("log.cleaner.backoff.ms", 20).start()), 0, &[]);
+    let Queue { broker, admin, name } = &mut queue;
+    let configs = [("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0"), ("segment.ms", "1")];
+    requests::alter_topic(admin, name, &configs);
+    // The last batch of an idempotent producer keeps its header.
+    let (id, epoch) = requests::producer_id(admin);
+    requests::produce(admin, name, 0, &Batch::of(["replaced"]).key("key").producer(id, epoch, 0));
+    broker.wait_for("compaction", || {
+        requests::produce(admin, name, 0, &Batch::of(["later"]).key("key"));
+        requests::fetch(admin, name, 0, 0).first().is_none_or(|record| record.offset > 0)
+    });
+    assert!(queue.consumer().fetch(1)[0].0 > 0);
 }
 
 #[test]
@@ -346,9 +382,33 @@ fn a_waiting_fetch_gets_a_released_record_after_its_backoff() {
 }
 
 #[test]
+fn by_default_a_released_record_is_paused_and_later_ones_are_delivered() {
+    let broker = Options::new().set("share.coordinator.state.topic.num.partitions", 1).start();
+    let mut queue = Queue::on(Arc::new(broker), 0, &[]);
+    queue.produce(1);
+    let mut a = queue.consumer();
+    assert_eq!(a.fetch(500), [(0, 0, 1)]);
+    queue.produce(1);
+    let released = std::time::Instant::now();
+    let next = a.acknowledge_and_fetch(0, 0, &[RELEASE]);
+    assert!(next == [(1, 1, 1)] || released.elapsed().as_secs() >= 10, "{next:?}");
+}
+
+#[test]
+fn a_lost_connection_starts_the_backoff_of_its_records() {
+    let mut queue = Queue::new(&[("share.redelivery.backoff.ms", "500")]);
+    queue.produce(1);
+    let mut a = queue.consumer();
+    assert_eq!(a.fetch(500), [(0, 0, 1)]);
+    let lost = std::time::Instant::now();
+    drop(a);
+    assert_eq!(queue.consumer().fetch(500), [(0, 0, 2)]);
+    assert!(lost.elapsed().as_millis() >= 499);
+}
+
+#[test]
 fn a_waiting_member_gets_the_records_far_after_a_paused_one() {
-    let mut queue =
-        Queue::new(&[("share.redelivery.backoff.ms", "300000"), ("share.partition.max.record.locks", "100")]);
+    let mut queue = Queue::new(&[LONG_BACKOFF, ("share.partition.max.record.locks", "100")]);
     for records in [100, 100, 5] {
         queue.produce(records);
     }

@@ -20,6 +20,8 @@ public class Workload extends Checks {
     static final long PATIENCE_MS = 30_000;
     /** The default of `group.share.record.lock.duration.ms`. */
     static final long LOCK_MS = 30_000;
+    /** The default of `group.share.redelivery.backoff.ms`. */
+    static final long BACKOFF_MS = 10_000;
 
     final String bootstrap, topic;
     /** The errors that the producer reported to the application. */
@@ -212,7 +214,7 @@ public class Workload extends Checks {
 
         void finish(Admin admin) throws Exception {
             check("share group: start offsets are those of the ends", () ->
-                waitFor("records remain", LOCK_MS + PATIENCE_MS, () -> startsAtEnds(admin)));
+                waitFor("records remain", LOCK_MS + BACKOFF_MS + PATIENCE_MS, () -> startsAtEnds(admin)));
             check("share group: every acknowledged record is delivered, at its offset [INTEGRITY]", () -> {
                 for (int p = 0; p < PARTITIONS; p++) {
                     Set<Long> missing = new TreeSet<>(acknowledged.get(p).values());

@@ -20,6 +20,7 @@ mod safeguards;
 mod savings;
 mod schemas;
 mod self_reports;
+mod share_groups;
 mod shared_addresses;
 mod storage;
 mod symptoms;
@@ -54,6 +55,7 @@ const CHECKS: &[(&str, Run, &[Source])] = &[
     ("certificate renewals", rejected_tls::findings, PROBLEMS),
     ("open transactions", transactions::findings, PROBLEMS),
     ("compaction", compaction::findings, PROBLEMS),
+    ("share groups", share_groups::dropped_records, PROBLEMS),
     ("versions", machines::versions, &[Source::Stats]),
     ("clocks", differences::clocks, &[Source::Stats, Source::SelfReports, Source::Clocks]),
     ("client misuse", misuse::findings, &[Source::Clients]),

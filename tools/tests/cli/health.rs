@@ -35,7 +35,7 @@ fn the_commands_of_doctor_fix_the_lag_that_it_finds() {
         requests::produce(&mut client, "orders", 0, &Batch::of(["order"]).timestamp(now_ms() - age));
     }
     cli.ok(&["group", "reset", group, "orders", "--offset", "2", "--yes"]);
-    assert_eq!(cli.ok(&["doctor"]), "no findings; 32 of 32 checks passed\n");
+    assert_eq!(cli.ok(&["doctor"]), "no findings; 33 of 33 checks passed\n");
     assert!(cli.ok(&["cluster", "health"]).starts_with("healthy: 1 nodes"));
 
     cli.ok(&["group", "reset", group, "--offset", "1", "--yes"]);

@@ -126,9 +126,7 @@ pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Re
     if let Some(topic) = overrides.get(DEAD_LETTER_TOPIC).map(|topic| topic.trim()).filter(|topic| !topic.is_empty()) {
         check_dead_letter_topic(topic)?;
     }
-    if let Some(backoff) = backoff::RedeliveryBackoff::of_group(overrides) {
-        backoff.validate()?;
-    }
+    broker.share_groups.redelivery_backoff.validate(overrides)?;
     for (beat, session) in BEATS {
         let of = |name: &str| number(name).unwrap_or_else(|| broker.values.long(&format!("group.{name}")));
         if of(session) <= of(beat) {

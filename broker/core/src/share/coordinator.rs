@@ -4,7 +4,7 @@
 //! under one key. Instead, the log is deleted below the oldest snapshot that is still needed ([`Shard::needed_from`]), and
 //! [`Shard::renew_snapshots`] moves that point forward.
 
-mod merge;
+pub(super) mod merge;
 pub mod records;
 
 use std::collections::BTreeMap;

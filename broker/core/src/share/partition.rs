@@ -6,17 +6,24 @@
 //!
 //! Acquisitions are not stored. Every other change is: until its write completes, a range can neither be acquired nor
 //! passed by the start offset. One write is in flight at a time, and the next one carries all changes since.
+//!
+//! A backoff is not stored either. It begins when a record is released.
 
 mod acknowledge;
 mod acquire;
+mod counts;
 mod ranges;
 
 pub use acknowledge::{AckBatch, AckError};
 pub use acquire::{Acquired, Demand, LogBatch, Plan};
+pub use counts::{ByCause, Counts};
 
 use super::state::{DeliveryState, StateBatch};
 use crate::config::group::backoff::RedeliveryBackoff;
 use ranges::{Lock, Range, Ranges, State, Store};
+
+/// A window with more ranges than this merges its finished ones.
+const MERGE_ABOVE_RANGES: usize = 64;
 
 /// The holder of locks: one member's share session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +40,8 @@ pub struct Limits {
     pub lock_duration_ms: u64,
     /// Whether an undeliverable record needs a dead letter before it is archived.
     pub has_dead_letters: bool,
+    /// The pause before a released record is available. With one, finished records do not count for `record_locks`.
+    pub backoff: RedeliveryBackoff,
 }
 
 /// Why a record is undeliverable.
@@ -76,17 +85,28 @@ pub struct SharePartition {
     stored_start_offset: i64,
     /// The start offset of the write in flight.
     writing: Option<i64>,
-    has_backoff: bool,
+    counts: Counts,
 }
 
 impl Limits {
+    /// The limits for a member that closes its session. It has not failed, so its records are available at once.
+    pub fn without_backoff(self) -> Limits {
+        Limits { backoff: RedeliveryBackoff::NONE, ..self }
+    }
+
     fn undeliverable(&self, cause: Cause) -> State {
-        if self.has_dead_letters { State::Archiving(cause) } else { State::Archived }
+        if self.has_dead_letters { State::Archiving(cause) } else { State::Dropping(cause) }
     }
 
     /// The state of a record whose lock ends without a result.
-    fn released(&self, delivery_count: i16) -> State {
-        if delivery_count >= self.delivery_count { self.undeliverable(Cause::DeliveryLimit) } else { State::Available }
+    fn released(&self, delivery_count: i16, now_ms: u64) -> State {
+        if delivery_count >= self.delivery_count {
+            self.undeliverable(Cause::DeliveryLimit)
+        } else if self.backoff.is_enabled() {
+            State::Delayed { until_ms: now_ms + self.backoff.pause_ms(delivery_count) }
+        } else {
+            State::Available
+        }
     }
 }
 
@@ -114,7 +134,7 @@ impl SharePartition {
             log_start_offset: 0,
             stored_start_offset: start_offset,
             writing: None,
-            has_backoff: false,
+            counts: Counts::default(),
         }
     }
 
@@ -155,20 +175,6 @@ impl SharePartition {
         self.window.iter().filter_map(expiry).min()
     }
 
-    /// Sets whether the group pauses released records. If so, finished records do not count for [`Limits::record_locks`].
-    pub fn set_has_backoff(&mut self, has_backoff: bool) {
-        self.has_backoff = has_backoff;
-    }
-
-    /// Starts the backoff of the records that the write in flight releases. Like a lock, it is not stored.
-    pub fn delay_released(&mut self, backoff: RedeliveryBackoff, now_ms: u64) {
-        self.window.update_all(|range| {
-            if range.state == State::Available && matches!(range.store, Store::Writing(_)) {
-                range.state = State::Delayed { until_ms: now_ms + backoff.pause_ms(range.delivery_count) };
-            }
-        });
-    }
-
     /// Releases the records whose locks have expired, and ends the backoffs that have.
     pub fn expire_locks(&mut self, now_ms: u64, limits: &Limits) {
         self.window.update_all(|range| {
@@ -176,20 +182,30 @@ impl SharePartition {
                 range.state = State::Available;
             }
         });
-        self.release_where(|lock| lock.expires_ms <= now_ms, limits);
+        self.counts.expired_locks += self.release_where(|lock| lock.expires_ms <= now_ms, now_ms, limits);
     }
 
     /// Releases all records of a member whose session has ended.
-    pub fn release(&mut self, owner: Owner, limits: &Limits) {
-        self.release_where(|lock| lock.owner == owner, limits);
+    pub fn release(&mut self, owner: Owner, now_ms: u64, limits: &Limits) {
+        self.release_where(|lock| lock.owner == owner, now_ms, limits);
     }
 
-    fn release_where(&mut self, has_ended: impl Fn(Lock) -> bool, limits: &Limits) {
+    /// Returns the number of released records.
+    fn release_where(&mut self, has_ended: impl Fn(Lock) -> bool, now_ms: u64, limits: &Limits) -> u64 {
+        let mut records = 0;
         self.window.update_all(|range| {
             if range.lock().is_some_and(&has_ended) {
-                (range.state, range.store) = (limits.released(range.delivery_count), Store::Changed(None));
+                range.state = limits.released(range.delivery_count, now_ms);
+                range.store = Store::Changed(None);
+                records += range.records().cast_unsigned();
             }
         });
+        records
+    }
+
+    /// What has happened to the records since the last call.
+    pub fn take_counts(&mut self) -> Counts {
+        std::mem::take(&mut self.counts)
     }
 
     /// The records whose dead letters are due, in order.
@@ -206,8 +222,19 @@ impl SharePartition {
     /// Archives records of [`SharePartition::undeliverable`], in order, whose dead letters are durable.
     pub fn dead_letters_written(&mut self, written: &[Undeliverable]) {
         self.window.update(written.iter().map(|written| (written.first, written.last, ())), |range, ()| {
-            if matches!((range.state, range.store), (State::Archiving(_), Store::Clean)) {
+            if let (State::Archiving(cause), Store::Clean) = (range.state, range.store) {
                 (range.state, range.store) = (State::Archived, Store::Changed(None));
+                self.counts.dead_letters.add(cause, range.records());
+            }
+        });
+    }
+
+    /// Archives all records of [`SharePartition::undeliverable`] without dead letters.
+    pub fn drop_undeliverable(&mut self) {
+        self.window.update_all(|range| {
+            if let (State::Archiving(cause), Store::Clean) = (range.state, range.store) {
+                range.state = State::Dropping(cause);
+                range.store = Store::Changed(None);
             }
         });
     }
@@ -230,6 +257,9 @@ impl SharePartition {
     pub fn begin_write(&mut self) -> Option<Update> {
         if !self.needs_write() {
             return None;
+        }
+        if self.window.iter().len() > MERGE_ABOVE_RANGES {
+            self.window.merge_finished();
         }
         let unfinished = self.window.iter().find(|range| !range.state.is_finished());
         let start_offset = unfinished.map_or(self.window.end(), |range| range.first);
@@ -275,7 +305,12 @@ impl SharePartition {
             let Store::Writing(undo) = range.store else { return };
             range.store = Store::Clean;
             match undo {
-                _ if is_stored => {}
+                _ if is_stored => {
+                    if let State::Dropping(cause) = range.state {
+                        range.state = State::Archived;
+                        self.counts.add_dropped(cause, range.first, range.records());
+                    }
+                }
                 Some(lock) => range.state = State::Acquired(lock),
                 None if matches!(range.state, State::Available | State::Delayed { .. }) => {}
                 None => range.store = Store::Changed(None),

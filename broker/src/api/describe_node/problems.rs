@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jackdaw_protocol::problem_report::{Partitions, ProblemReport, RejectedTls};
+use jackdaw_protocol::problem_report::{DroppedInPartition, DroppedRecords, Partitions, ProblemReport, RejectedTls};
 use jackdaw_security::acl::{Operation, ResourceType};
 
 use crate::api::Context;
@@ -10,6 +10,8 @@ use crate::transactions::blocking::Blocking;
 
 /// The most partitions that are named for one problem.
 const MAX_EXAMPLES: usize = 20;
+/// The most bytes of names in the report of dropped records. A group id can have 32 KiB.
+const MAX_DROPPED_NAME_BYTES: usize = 64 * 1024;
 
 /// Visits every partition of this broker, so it must not run on a request worker.
 pub(super) fn report(ctx: &Context<'_>) -> ProblemReport {
@@ -32,7 +34,32 @@ pub(super) fn report(ctx: &Context<'_>) -> ProblemReport {
         idle_transactions: summarize(ctx, idle),
         uncleanable: summarize(ctx, uncleanable),
         rejected_tls: rejected_tls.collect(),
+        dropped_records: Some(dropped_records(ctx)),
     }
+}
+
+fn dropped_records(ctx: &Context<'_>) -> DroppedRecords {
+    let mut report = DroppedRecords::default();
+    let mut name_bytes = 0;
+    for (key, dropped) in ctx.broker.share_leader.drops.current(ctx.broker.clock.monotonic().as_millis() as u64) {
+        let needed = key.group.len() + dropped.topic.len();
+        if name_bytes + needed <= MAX_DROPPED_NAME_BYTES
+            && ctx.would_be_allowed(Operation::Describe, ResourceType::Group, &key.group)
+            && ctx.would_be_allowed(Operation::Describe, ResourceType::Topic, &dropped.topic)
+        {
+            name_bytes += needed;
+            report.partitions.push(DroppedInPartition {
+                group: key.group.to_string(),
+                topic: dropped.topic.to_string(),
+                partition: key.partition,
+                records: dropped.records,
+                first_offset: dropped.first_offset,
+            });
+        } else {
+            report.other_records += dropped.records;
+        }
+    }
+    report
 }
 
 fn summarize(ctx: &Context<'_>, mut partitions: Vec<(Arc<str>, i32)>) -> Partitions {

@@ -34,6 +34,7 @@ pub(crate) struct Member {
     pub(crate) key: SessionKey,
     pub(crate) session: Arc<Session>,
     pub(crate) settings: Settings,
+    closes_session: bool,
 }
 
 /// Authorizes a request that names `partitions` partitions, and returns the key of its session.
@@ -73,7 +74,7 @@ impl Member {
         drop(sessions);
         let session = session.map_err(session_failure)?;
         let settings = share::leader::settings(&config, &broker.topics.glance().image, &key.group);
-        Ok(Member { key, session, settings })
+        Ok(Member { key, session, settings, closes_session: epoch == FINAL_EPOCH })
     }
 
     pub(crate) fn share_key(&self, (topic_id, partition): PartitionId) -> ShareKey {
@@ -94,7 +95,8 @@ impl Member {
         let Some(first) = batches.first() else { return Ok(None) };
         let led = ctx.broker.share_leader.partition(&self.share_key(id));
         let led = led.ok_or_else(|| rejected(AckError::NotAcquired(first.first)))?;
-        led.acknowledge(batches, self.session.inbox.owner, &self.settings, now_ms(ctx.broker)).map_err(failure)
+        let owner = self.session.inbox.owner;
+        led.acknowledge(batches, owner, &self.settings, self.closes_session, now_ms(ctx.broker)).map_err(failure)
     }
 }
 

@@ -7,10 +7,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use jackdaw_broker_core::config::group::ShareGroupConfig;
-use jackdaw_broker_core::config::group::backoff::RedeliveryBackoff;
 use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_broker_core::share::partition::{
-    AckBatch, AckError, Acquired, Demand, Limits, LogBatch, Owner, SharePartition, Undeliverable, Update,
+    AckBatch, AckError, Acquired, Counts, Demand, Limits, LogBatch, Owner, SharePartition, Undeliverable, Update,
 };
 use jackdaw_broker_core::share::state::{ShareKey, StateError};
 use jackdaw_protocol::records::Header;
@@ -40,7 +39,15 @@ const IDLE_MS: u64 = 60_000;
 pub(crate) struct Settings {
     pub(crate) limits: Limits,
     pub(crate) config: ShareGroupConfig,
-    pub(crate) backoff: Option<RedeliveryBackoff>,
+}
+
+/// Why a share session ends.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SessionEnd {
+    /// The member closes it. The records that it releases are available at once.
+    Closed,
+    /// Its connection was lost, or it exceeded a limit. Its records get a backoff.
+    Failed,
 }
 
 /// Why a share partition did not serve a request.
@@ -109,6 +116,8 @@ pub(crate) struct Work {
     pub(crate) undeliverable: Vec<Undeliverable>,
     pub(crate) wakes_at_ms: u64,
     pub(crate) has_sessions: bool,
+    /// What has happened since the previous step.
+    pub(crate) counts: Counts,
 }
 
 pub(crate) struct LedPartition {
@@ -183,8 +192,12 @@ impl Active {
     /// Applies the group's settings and the log start offset.
     fn refresh(&mut self, settings: &Settings) {
         (self.limits, self.read_committed) = (settings.limits, settings.config.read_committed);
-        self.state.set_has_backoff(settings.backoff.is_some());
         self.state.set_log_start_offset(self.partition.log().log_start_offset());
+    }
+
+    /// Makes the task wake when the first backoff ends. The caller notifies the task.
+    fn schedule_backoffs(&mut self) {
+        self.wakes_at_ms = self.wakes_at_ms.min(self.state.next_expiry_ms().unwrap_or(u64::MAX));
     }
 
     /// The next offset and the log's bound, if there is something to acquire.
@@ -229,11 +242,11 @@ fn batches(read: &PartitionRead) -> impl Iterator<Item = (Header<'_>, usize)> {
 fn log_batch(header: &Header<'_>, read: &PartitionRead) -> LogBatch {
     let first = header.base_offset();
     let mut aborted = read.aborted.iter().flatten();
-    // The marker at `last_offset` is delivered like any other, and clients acknowledge it as a gap.
     let is_aborted = header.is_transactional()
         && aborted
             .any(|txn| txn.producer_id == header.producer_id() && (txn.first_offset..txn.last_offset).contains(&first));
-    LogBatch { first, last: header.last_offset(), is_aborted }
+    let is_skipped = is_aborted || header.is_control() || header.record_count() == 0;
+    LogBatch { first, last: header.last_offset(), is_skipped }
 }
 
 /// The batches from the first acquired offset to the last, without a copy, and the number of their offsets.
@@ -486,6 +499,7 @@ impl LedPartition {
         batches: &[AckBatch],
         owner: Owner,
         settings: &Settings,
+        closes_session: bool,
         now_ms: u64,
     ) -> Result<Option<Stored>, ShareError> {
         let mut inner = self.inner.lock();
@@ -493,9 +507,14 @@ impl LedPartition {
         let first = batches.first().map_or(0, |batch| batch.first);
         let active = inner.active().ok_or(ShareError::Ack(AckError::NotAcquired(first)))?;
         active.refresh(settings);
-        if !active.state.acknowledge(batches, owner, now_ms, &active.limits).map_err(ShareError::Ack)? {
+        // Some clients release their remaining records explicitly in the request that closes the session.
+        let limits = if closes_session { active.limits.without_backoff() } else { active.limits };
+        if !active.state.acknowledge(batches, owner, now_ms, &limits).map_err(ShareError::Ack)? {
             self.schedule(active, now_ms + settings.limits.lock_duration_ms);
             return Ok(None);
+        }
+        if batches.iter().any(AckBatch::releases) {
+            active.schedule_backoffs();
         }
         let (waiter, stored) = oneshot::channel();
         active.waiters.push(waiter);
@@ -503,8 +522,12 @@ impl LedPartition {
         Ok(Some(stored))
     }
 
-    pub(super) fn release(&self, owner: Owner) {
-        self.change(|active| active.state.release(owner, &active.limits));
+    pub(super) fn release(&self, owner: Owner, end: SessionEnd, now_ms: u64) {
+        self.change(|active| {
+            let limits = if end == SessionEnd::Closed { active.limits.without_backoff() } else { active.limits };
+            active.state.release(owner, now_ms, &limits);
+            active.schedule_backoffs();
+        });
         self.changed.notify_one();
     }
 
@@ -553,19 +576,12 @@ impl LedPartition {
         };
         let undeliverable = if may_archive { active.state.undeliverable().collect() } else { Vec::new() };
         let wakes_at_ms = active.wakes_at_ms;
+        let counts = active.state.take_counts();
         if matches!(call, Some(Call::Verify(_))) {
             inner.turns.begin_verification();
         }
         inner.offer();
-        Some(Work { call, undeliverable, wakes_at_ms, has_sessions })
-    }
-
-    /// Starts the backoff of the records that the write in flight releases. The task's next step schedules its end.
-    pub(crate) fn delay_released(&self, backoff: RedeliveryBackoff, now_ms: u64) {
-        self.change(|active| {
-            active.state.delay_released(backoff, now_ms);
-            active.wakes_at_ms = active.wakes_at_ms.min(active.state.next_expiry_ms().unwrap_or(u64::MAX));
-        });
+        Some(Work { call, undeliverable, wakes_at_ms, has_sessions, counts })
     }
 
     pub(crate) fn end_write(&self, is_stored: bool) {
@@ -601,5 +617,9 @@ impl LedPartition {
 
     pub(crate) fn dead_letters_written(&self, written: &[Undeliverable]) {
         self.change(|active| active.state.dead_letters_written(written));
+    }
+
+    pub(crate) fn drop_undeliverable(&self) {
+        self.change(|active| active.state.drop_undeliverable());
     }
 }

@@ -7,7 +7,7 @@ use jackdaw_broker_core::share::partition::Owner;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-use super::partition::{Attachment, LedPartition};
+use super::partition::{Attachment, LedPartition, SessionEnd};
 use super::turns::{Inbox, PartitionId};
 
 pub(crate) struct Session {
@@ -154,15 +154,15 @@ impl SessionState {
     }
 
     /// Releases the member's records. A fetch that waits responds without records.
-    pub(crate) fn close(&mut self) {
+    pub(crate) fn close(&mut self, end: SessionEnd, now_ms: u64) {
         self.is_closed = true;
         self.inbox.set_waiting(None);
         self.pending.clear();
         for led in self.forgotten.drain().filter_map(|(_, led)| led.upgrade()) {
-            led.release(self.inbox.owner);
+            led.release(self.inbox.owner, end, now_ms);
         }
         for attachment in self.slots.drain().filter_map(|(_, slot)| slot.attachment) {
-            attachment.led.release(self.inbox.owner);
+            attachment.led.release(self.inbox.owner, end, now_ms);
         }
     }
 }

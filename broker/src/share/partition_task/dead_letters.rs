@@ -47,7 +47,8 @@ pub(super) async fn archive(broker: &Arc<Broker>, led: &LedPartition, source: &P
     let (mut backoff, mut last_reason, mut attempts) = (BACKOFF, String::new(), 0u32);
     loop {
         let reason = match write(broker, group, source, &due).await {
-            Ok(written) => return led.dead_letters_written(&written),
+            Ok(Some(written)) => return led.dead_letters_written(&written),
+            Ok(None) => return led.drop_undeliverable(),
             Err(reason) => reason,
         };
         attempts = if reason == last_reason { (attempts + 1) % ATTEMPTS_PER_WARNING } else { 0 };
@@ -63,18 +64,18 @@ pub(super) async fn archive(broker: &Arc<Broker>, led: &LedPartition, source: &P
     }
 }
 
-/// Writes one batch of dead letters, and returns the records that it covers.
+/// Writes one batch of dead letters, and returns the records that it covers. `None` if the group has no dead-letter topic.
 async fn write(
     broker: &Arc<Broker>,
     group: &str,
     source: &Partition,
     due: &[Undeliverable],
-) -> Result<Vec<Undeliverable>, String> {
+) -> Result<Option<Vec<Undeliverable>>, String> {
     let settings = share::leader::settings(&broker.config(), &broker.topics.image(), group);
     let Some(name) = settings.config.dead_letter_topic.filter(|_| settings.limits.has_dead_letters) else {
         let (topic, partition) = (source.topic(), source.index());
         tracing::warn!(?group, %topic, partition, "archiving records without dead letters: the group no longer has a dead-letter topic");
-        return Ok(due.to_vec());
+        return Ok(None);
     };
     let topic = destination(broker, &name).await?;
     let copies = settings.config.dead_letter_copy_record;
@@ -95,7 +96,7 @@ async fn write(
     };
     let (batch, written) = source.on_disk_thread(|| letters.build(due)).await?;
     drop(letters);
-    let Some(batch) = batch else { return Ok(written) };
+    let Some(batch) = batch else { return Ok(Some(written)) };
     let partitions = i32::try_from(topic.image.partitions.len()).unwrap_or(i32::MAX);
     let index = source.index() % partitions.max(1);
     let within = Duration::from_millis(broker.config().request_timeout_ms);
@@ -104,7 +105,7 @@ async fn write(
         Some(leader) if leader >= 0 => produce(broker, leader, (&name, index), batch, within).await,
         _ => Err("the partition has no leader".to_owned()),
     };
-    result.map(|()| written).map_err(|reason| format!("{name}-{index}: {reason}"))
+    result.map(|()| Some(written)).map_err(|reason| format!("{name}-{index}: {reason}"))
 }
 
 fn leader_of(image: &Image, topic: &str, index: i32) -> Option<i32> {

@@ -198,6 +198,19 @@ fn overdue_backups_and_lasting_faults_of_diskless_topics_fire_their_alerts() {
 }
 
 #[test]
+fn dropped_share_records_fire_an_alert_and_dead_letters_do_not() {
+    let archived =
+        r#"jackdaw_sharegroup_archived_records_total{job="kept",dead_letter="true",reason="delivery_limit"}"#;
+    let series = [
+        serde_json::json!({ "series": r#"jackdaw_sharegroup_dropped_records{job="dropped"}"#, "values": "200+0x15" }),
+        serde_json::json!({ "series": archived, "values": "0+10x15" }),
+    ];
+    let firing =
+        serde_json::json!({ "labels": r#"{alertname="JackdawShareRecordsDropped",job="dropped"}"#, "value": 1 });
+    assert_rules_yield(&series, r#"count by (alertname, job) (ALERTS{alertstate="firing"})"#, &[firing]);
+}
+
+#[test]
 fn a_failed_task_fires_an_alert_even_if_it_failed_before_the_first_scrape() {
     let series = [
         ("later", "failures_total", "0+0x10 1+0x4"),

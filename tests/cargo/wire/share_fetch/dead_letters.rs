@@ -119,8 +119,10 @@ fn transaction_markers_get_no_dead_letters_and_a_compacted_topic_accepts_the_oth
         assert_eq!(transactions::end(&mut queue.admin, &queue.name, 7, true), 0);
         queue.produce(1);
         let mut a = queue.consumer();
-        assert_eq!(a.fetch(500), [(0, 2, 1)]);
-        assert_eq!(a.acknowledge(0, 2, &[REJECT]), 0);
+        assert_eq!(a.fetch(500), [(0, 0, 1), (2, 2, 1)]);
+        for offset in [0, 2] {
+            assert_eq!(a.acknowledge(offset, offset, &[REJECT]), 0);
+        }
         let offsets = Vec::from_iter(dead_letters(&mut queue, &topic, 2).into_iter().map(|mut it| it.remove(3)));
         assert_eq!(offsets, ["__dlq.errors.offset=0", "__dlq.errors.offset=2"]);
     }

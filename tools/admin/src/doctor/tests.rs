@@ -493,6 +493,7 @@ fn a_check_without_its_facts_is_unknown() {
             "certificate renewals",
             "open transactions",
             "compaction",
+            "share groups",
             "versions",
             "clocks",
             "discarded records",

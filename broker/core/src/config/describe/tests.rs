@@ -104,6 +104,8 @@ const OWN: &[&str] = &[
     "remote.log.sweep.grace.ms",
     "remote.log.upload.buffer.bytes",
     "log.deletion.hold.until.ms",
+    "group.share.redelivery.backoff.max.ms",
+    "group.share.redelivery.backoff.ms",
     "group.share.replay.restored.topics",
     "authorizer.required",
     "org.apache.kafka.sasl.oauthbearer.allowed.urls",

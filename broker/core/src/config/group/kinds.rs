@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use super::backoff::RedeliveryBackoff;
 use crate::config::definition;
 use crate::config::values::Values;
 
@@ -179,6 +180,7 @@ pub struct ShareGroupSettings {
     pub record_lock_duration_ms: Bounded,
     pub delivery_count_limit: Bounded,
     pub partition_max_record_locks: Bounded,
+    pub redelivery_backoff: RedeliveryBackoff,
     pub max_size: usize,
     pub max_share_sessions: usize,
     pub initialize_retry_interval_ms: i32,
@@ -198,6 +200,7 @@ pub struct ShareGroupConfig {
     pub record_lock_duration_ms: i32,
     pub delivery_count_limit: i16,
     pub partition_max_record_locks: i32,
+    pub redelivery_backoff: RedeliveryBackoff,
     pub auto_offset_reset: ShareOffsetReset,
     /// Whether `share.isolation.level` is `read_committed`.
     pub read_committed: bool,
@@ -217,6 +220,7 @@ impl ShareGroupSettings {
             record_lock_duration_ms: Bounded::read(v, "share", "record.lock.duration.ms"),
             delivery_count_limit: Bounded::read(v, "share", "delivery.count.limit"),
             partition_max_record_locks: Bounded::read(v, "share", "partition.max.record.locks"),
+            redelivery_backoff: RedeliveryBackoff::from_values(v),
             max_size: v.size("group.share.max.size"),
             max_share_sessions: v.size("group.share.max.share.sessions"),
             initialize_retry_interval_ms: v.int("group.share.initialize.retry.interval.ms"),
@@ -240,6 +244,7 @@ impl ShareGroupSettings {
             partition_max_record_locks: self
                 .partition_max_record_locks
                 .of(overrides, "share.partition.max.record.locks"),
+            redelivery_backoff: self.redelivery_backoff.of_group(overrides),
             auto_offset_reset: auto_offset_reset.unwrap_or(ShareOffsetReset::Latest),
             read_committed: text(overrides, "share.isolation.level") == Some("read_committed"),
             renew_acknowledge_enable: flag(overrides, "share.renew.acknowledge.enable").unwrap_or(true),

@@ -310,5 +310,25 @@ fn the_first_redelivery_backoff_cannot_exceed_the_longest() {
     let error = check(&[(first, "600000")]).unwrap_err();
     assert!(error.contains(&format!("{max}={}, but is 600000", table::group()[max].default.unwrap())), "{error}");
     assert_eq!(check(&[(first, "600000"), (max, "600000")]), Ok(()));
-    assert_eq!(backoff::RedeliveryBackoff::of_group(&overrides(&[(first, "0"), (max, "5")])), None);
+    assert_eq!(check(&[(max, "5")]), Ok(()), "it limits the broker's default");
+}
+
+#[test]
+fn the_default_deliveries_of_a_share_group_span_more_than_two_minutes() {
+    let group = load(&[]).config.share_groups.of_group(None);
+    let pauses = (1..group.delivery_count_limit).map(|count| group.redelivery_backoff.pause_ms(count));
+    assert_eq!(pauses.sum::<u64>(), 150_000);
+}
+
+#[test]
+fn a_share_group_overrides_the_brokers_redelivery_backoff() {
+    let settings = [("group.share.redelivery.backoff.ms", "100"), ("group.share.redelivery.backoff.max.ms", "300")];
+    let config = load(&settings).config;
+    let pauses = |own: &[(&str, &str)]| {
+        let backoff = config.share_groups.of_group(Some(&overrides(own))).redelivery_backoff;
+        [1, 2, 3].map(|count| backoff.pause_ms(count))
+    };
+    assert_eq!(pauses(&[]), [100, 200, 300]);
+    assert_eq!(pauses(&[("share.redelivery.backoff.ms", "0")]), [0; 3]);
+    assert_eq!(pauses(&[("share.redelivery.backoff.max.ms", "50")]), [50; 3]);
 }

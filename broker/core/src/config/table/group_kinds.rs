@@ -413,6 +413,27 @@ pub(super) const DEFS: &[Def] = &[
     )
     .needs(ShareGroups),
     row(
+        "group.share.redelivery.backoff.max.ms",
+        Int,
+        Some("300000"),
+        Check::Range(1, MAX_INT),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. The longest pause before a released record is delivered again.",
+    )
+    .needs(ShareGroups),
+    row(
+        "group.share.redelivery.backoff.ms",
+        Int,
+        Some("10000"),
+        Check::Range(0, MAX_INT),
+        Medium,
+        ClusterWide,
+        "Jackdaw only. The first pause before a released record is delivered again. It doubles with each delivery. With \
+         0, records are delivered again at once, as in Kafka.",
+    )
+    .needs(ShareGroups),
+    row(
         "group.share.replay.restored.topics",
         Boolean,
         Some("false"),

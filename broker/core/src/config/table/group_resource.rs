@@ -163,7 +163,7 @@ pub(super) const DEFS: &[Def] = &[
     row(
         "share.redelivery.backoff.ms",
         Int,
-        Some("0"),
+        Some("10000"),
         Check::Range(0, MAX_INT),
         Medium,
         ClusterWide,

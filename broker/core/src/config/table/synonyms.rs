@@ -101,8 +101,6 @@ const GROUP_ALONE: &[&str] = &[
     "errors.deadletterqueue.topic.name",
     "share.auto.offset.reset",
     "share.isolation.level",
-    "share.redelivery.backoff.max.ms",
-    "share.redelivery.backoff.ms",
     "share.renew.acknowledge.enable",
 ];
 

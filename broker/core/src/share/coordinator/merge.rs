@@ -6,7 +6,7 @@ use crate::share::state::StateBatch;
 
 /// Returns ascending, disjoint batches at or above `start_offset`, in which neighbors of equal state are joined. Where batches
 /// overlap, the higher delivery count wins, and then the higher state. So their order does not matter.
-pub(super) fn merge<'a>(batches: impl Iterator<Item = &'a StateBatch>, start_offset: i64) -> Vec<StateBatch> {
+pub(in crate::share) fn merge<'a>(batches: impl Iterator<Item = &'a StateBatch>, start_offset: i64) -> Vec<StateBatch> {
     let mut borders = Vec::new();
     for batch in batches {
         let (from, until) = (batch.first_offset.max(start_offset), batch.last_offset.saturating_add(1));

@@ -70,6 +70,11 @@ impl AckBatch {
         Ok(())
     }
 
+    /// Whether it releases a record.
+    pub fn releases(&self) -> bool {
+        self.types.contains(&RELEASE)
+    }
+
     /// First offset, last offset and type of each run of equal types.
     fn runs(&self) -> impl Iterator<Item = (i64, i64, i8)> + '_ {
         let mut next = self.first;
@@ -109,9 +114,17 @@ impl SharePartition {
         let mut needs_write = false;
         self.window.update(runs.map(|(first, last, kind)| (first.max(floor), last, kind)), |range, kind| {
             let undo = range.lock();
+            let records = range.records().cast_unsigned();
+            match kind {
+                ACCEPT => self.counts.accepted += records,
+                RELEASE => self.counts.released += records,
+                REJECT => self.counts.rejected += records,
+                RENEW => self.counts.renewed += records,
+                _ => {}
+            }
             range.state = match kind {
                 ACCEPT => State::Acknowledged,
-                RELEASE => limits.released(range.delivery_count),
+                RELEASE => limits.released(range.delivery_count, now_ms),
                 REJECT => limits.undeliverable(Cause::Rejected),
                 RENEW => State::Acquired(Lock { owner, expires_ms: now_ms + limits.lock_duration_ms }),
                 _ => State::Archived,

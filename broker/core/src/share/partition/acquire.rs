@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use super::ranges::{Lock, Range, State, Store};
+use super::ranges::{Lock, Range, State};
 use super::{Limits, Owner, SharePartition};
 
 /// No record is added to a window with this many ranges. Kafka's largest window can have as many, so this bounds the cost of
@@ -16,8 +16,9 @@ pub struct LogBatch {
     pub first: i64,
     /// Its last offset.
     pub last: i64,
-    /// It belongs to an aborted transaction, and the group reads only committed records.
-    pub is_aborted: bool,
+    /// It has no record for the group: it is a control batch, it is empty, or it is aborted and the group reads only committed
+    /// records. Some clients never acknowledge a response without records.
+    pub is_skipped: bool,
 }
 
 /// How many records a fetch wants.
@@ -113,12 +114,10 @@ impl SharePartition {
     /// A batch that begins at or above this offset does not enter the window.
     fn window_limit(&self, limits: &Limits) -> i64 {
         let by_distance = self.window.start().saturating_add(limits.record_locks);
-        if !self.has_backoff {
+        if !limits.backoff.is_enabled() {
             return by_distance;
         }
-        // An acknowledgement is undone if its write fails.
-        let is_unfinished = |range: &&Range| !range.state.is_finished() || range.store != Store::Clean;
-        let unfinished: i64 = self.window.iter().filter(is_unfinished).map(Range::records).sum();
+        let unfinished: i64 = self.window.iter().filter(|range| !range.is_settled()).map(Range::records).sum();
         let capacity = (limits.record_locks - unfinished).min(MAX_RANGES - self.window.iter().len() as i64);
         by_distance.max(self.window.end().saturating_add(capacity))
     }
@@ -143,7 +142,7 @@ impl SharePartition {
                 if plan.is_full {
                     return plan;
                 }
-                if range.is_acquirable() && (is_hole || batch.is_aborted) {
+                if range.is_acquirable() && (is_hole || batch.is_skipped) {
                     plan.add_span(first, last, false);
                 } else if range.is_acquirable() {
                     if let Some(portion) = suspect_portion(range, demand, limits).filter(|_| suspect_last.is_none()) {

@@ -20,13 +20,16 @@ pub(super) enum State {
     },
     Acquired(Lock),
     Acknowledged,
+    /// Waits for its dead letter.
     Archiving(Cause),
+    /// Archived without a dead letter. It is counted, and becomes `Archived`, once that is stored.
+    Dropping(Cause),
     Archived,
 }
 
 impl State {
     pub(super) fn is_finished(self) -> bool {
-        matches!(self, State::Acknowledged | State::Archived)
+        matches!(self, State::Acknowledged | State::Dropping(_) | State::Archived)
     }
 
     pub(super) fn stored(self) -> DeliveryState {
@@ -34,7 +37,7 @@ impl State {
             State::Available | State::Delayed { .. } | State::Acquired(_) => DeliveryState::Available,
             State::Acknowledged => DeliveryState::Acknowledged,
             State::Archiving(_) => DeliveryState::Archiving,
-            State::Archived => DeliveryState::Archived,
+            State::Dropping(_) | State::Archived => DeliveryState::Archived,
         }
     }
 }
@@ -74,6 +77,11 @@ impl Range {
 
     pub(super) fn is_acquirable(&self) -> bool {
         self.state == State::Available && self.store == Store::Clean
+    }
+
+    /// Whether it is finished, and no failed write can undo that.
+    pub(super) fn is_settled(&self) -> bool {
+        self.state.is_finished() && matches!(self.store, Store::Clean | Store::Changed(None) | Store::Writing(None))
     }
 
     /// Extends this range by the next one, if they differ only in their offsets.
@@ -137,6 +145,23 @@ impl Ranges {
         if let Some(last) = self.ranges.drain(..count).next_back() {
             self.start = last.last + 1;
         }
+    }
+
+    /// Merges neighbors that are finished and stored, so that the ranges after a paused record do not grow with the records.
+    /// The result is written, and replaces its parts at the share coordinator, where the highest count and state win.
+    pub(super) fn merge_finished(&mut self) {
+        let is_mergeable = |range: &Range| range.state.is_finished() && range.store == Store::Clean;
+        let merge = |run: &[Range]| {
+            let mut merged = run[0];
+            for next in &run[1..] {
+                merged.last = next.last;
+                merged.delivery_count = merged.delivery_count.max(next.delivery_count);
+                merged.state = State::Archived;
+                merged.store = Store::Changed(None);
+            }
+            merged
+        };
+        self.ranges = self.ranges.chunk_by(|one, next| is_mergeable(one) && is_mergeable(next)).map(merge).collect();
     }
 
     pub(super) fn update_all(&mut self, change: impl FnMut(&mut Range)) {

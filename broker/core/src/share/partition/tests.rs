@@ -1,6 +1,7 @@
 mod model;
 
 use super::*;
+use crate::share::coordinator::merge::merge;
 
 const A: Owner = Owner(1);
 const B: Owner = Owner(2);
@@ -8,6 +9,9 @@ const ACCEPT: i8 = 1;
 const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 const RENEW: i8 = 4;
+const BACKOFF: RedeliveryBackoff = RedeliveryBackoff { first_ms: 100, max_ms: 500 };
+/// The time of each acknowledgement.
+const ACK_MS: u64 = 500;
 
 /// A share partition over a log.
 struct Leader {
@@ -25,8 +29,14 @@ fn leader(log: &[(i64, i64)]) -> Leader {
 }
 
 fn loaded(start: i64, batches: &[StateBatch], log: &[(i64, i64)]) -> Leader {
-    let limits = Limits { delivery_count: 5, record_locks: 100, lock_duration_ms: 1000, has_dead_letters: false };
-    let log = log.iter().map(|&(first, last)| LogBatch { first, last, is_aborted: false }).collect();
+    let limits = Limits {
+        delivery_count: 5,
+        record_locks: 100,
+        lock_duration_ms: 1000,
+        has_dead_letters: false,
+        backoff: RedeliveryBackoff::NONE,
+    };
+    let log = log.iter().map(|&(first, last)| LogBatch { first, last, is_skipped: false }).collect();
     Leader { state: SharePartition::new(start, batches, &limits), log, limits }
 }
 
@@ -49,13 +59,18 @@ impl Leader {
     }
 
     fn ack(&mut self, owner: Owner, first: i64, last: i64, types: &[i8]) -> Result<bool, AckError> {
-        self.state.acknowledge(&[AckBatch { first, last, types: types.to_vec() }], owner, 500, &self.limits)
+        self.state.acknowledge(&[AckBatch { first, last, types: types.to_vec() }], owner, ACK_MS, &self.limits)
     }
 
     fn write(&mut self) -> Update {
         let update = self.state.begin_write().unwrap();
         self.state.end_write(true);
         update
+    }
+
+    fn fail_write(&mut self) {
+        self.state.begin_write().unwrap();
+        self.state.end_write(false);
     }
 
     fn ack_durably(&mut self, owner: Owner, first: i64, last: i64, kind: i8) -> Update {
@@ -178,7 +193,7 @@ fn each_throttled_delivery_of_a_record_is_half_as_large_as_the_previous_one() {
 #[test]
 fn compacted_and_aborted_offsets_are_archived_without_a_delivery() {
     let mut leader = leader(&[(5, 9), (10, 14), (20, 24)]);
-    leader.log[1].is_aborted = true;
+    leader.log[1].is_skipped = true;
     assert_eq!(leader.fetch(A, 500), [(5, 9, 1), (20, 24, 1)]);
     assert_eq!(leader.write(), Update { start_offset: 5, delivery_complete_count: 10, batches: vec![] });
     assert_eq!(leader.ack_durably(A, 5, 9, ACCEPT).start_offset, 20);
@@ -207,7 +222,7 @@ fn a_record_whose_consumers_crash_is_archived_at_the_limit() {
     let mut leader = leader(&[(0, 0)]);
     for count in 1..=5 {
         assert_eq!(leader.fetch(A, 1), [(0, 0, count)]);
-        leader.state.release(A, &leader.limits);
+        leader.state.release(A, 0, &leader.limits);
         leader.write();
     }
     assert_eq!((leader.fetch(A, 1), leader.state.window.start()), (vec![], 1));
@@ -220,7 +235,7 @@ fn closing_a_session_releases_its_records_around_those_of_another() {
     for owner in [B, A, B] {
         leader.fetch_exactly(owner, 3);
     }
-    leader.state.release(B, &leader.limits);
+    leader.state.release(B, 0, &leader.limits);
     leader.write();
     assert_eq!(leader.fetch(A, 500), [(0, 2, 2), (6, 8, 2), (9, 9, 1)]);
 }
@@ -268,39 +283,39 @@ fn a_full_window_delivers_only_its_released_records() {
     assert_eq!(leader.fetch(B, 500), [(110, 119, 1)]);
 }
 
-fn write_with_backoff(leader: &mut Leader, is_stored: bool) {
-    let settings = [("share.redelivery.backoff.ms", "100"), ("share.redelivery.backoff.max.ms", "500")];
-    let settings = settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-    leader.state.begin_write().unwrap();
-    leader.state.delay_released(RedeliveryBackoff::of_group(&settings).unwrap(), 0);
-    leader.state.end_write(is_stored);
-}
-
 #[test]
 fn the_backoff_doubles_up_to_its_maximum_and_does_not_delay_archiving() {
     let mut leader = leader(&[(0, 0)]);
+    leader.limits.backoff = BACKOFF;
     for (count, pause_ms) in (1..).zip([100, 200, 400, 500]) {
         assert_eq!(leader.fetch(A, 1), [(0, 0, count)]);
-        leader.ack(A, 0, 0, &[RELEASE]).unwrap();
-        write_with_backoff(&mut leader, true);
-        assert_eq!((leader.state.next_expiry_ms(), leader.state.is_idle()), (Some(pause_ms), false));
-        leader.state.expire_locks(pause_ms - 1, &leader.limits);
+        leader.ack_durably(A, 0, 0, RELEASE);
+        let until_ms = ACK_MS + pause_ms;
+        assert_eq!((leader.state.next_expiry_ms(), leader.state.is_idle()), (Some(until_ms), false));
+        leader.state.expire_locks(until_ms - 1, &leader.limits);
         assert_eq!(leader.fetch(B, 1), []);
-        leader.state.expire_locks(pause_ms, &leader.limits);
+        leader.state.expire_locks(until_ms, &leader.limits);
     }
     assert_eq!(leader.fetch(A, 1), [(0, 0, 5)]);
-    leader.ack(A, 0, 0, &[RELEASE]).unwrap();
-    write_with_backoff(&mut leader, true);
-    assert_eq!(leader.state.window.start(), 1);
+    assert_eq!(leader.ack_durably(A, 0, 0, RELEASE).start_offset, 1);
+}
+
+#[test]
+fn an_expired_lock_starts_a_backoff() {
+    let mut leader = leader(&[(0, 0)]);
+    leader.limits.backoff = BACKOFF;
+    leader.fetch(A, 1);
+    leader.state.expire_locks(1000, &leader.limits);
+    leader.write();
+    assert_eq!((leader.fetch(B, 1), leader.state.next_expiry_ms()), (vec![], Some(1100)));
 }
 
 /// A group with a backoff, whose first record is paused. Each record of the log is a batch.
 fn with_a_paused_record(records: i64) -> Leader {
     let mut leader = leader(&(0..records).map(|offset| (offset, offset)).collect::<Vec<_>>());
-    leader.state.set_has_backoff(true);
+    leader.limits.backoff = BACKOFF;
     leader.fetch(A, 1);
-    leader.ack(A, 0, 0, &[RELEASE]).unwrap();
-    write_with_backoff(&mut leader, true);
+    leader.ack_durably(A, 0, 0, RELEASE);
     leader
 }
 
@@ -314,35 +329,79 @@ fn a_paused_record_takes_one_lock_and_does_not_stop_its_partition() {
         assert_eq!(leader.fetch(B, 500), [], "the acknowledgement is not stored yet");
         assert_eq!(leader.write().delivery_complete_count as i64, first + 98);
     }
-    leader.state.expire_locks(100, &leader.limits);
+    leader.state.expire_locks(ACK_MS + 100, &leader.limits);
     assert_eq!(leader.fetch(B, 1), [(0, 0, 2)]);
     assert_eq!(leader.ack_durably(B, 0, 0, ACCEPT).start_offset, 991);
 }
 
 #[test]
-fn the_ranges_after_a_paused_record_are_bounded() {
-    let mut leader = with_a_paused_record(11_000);
-    let mut end = 1;
-    while let [(first, last, 1)] = leader.fetch(A, 500)[..] {
-        let types: Vec<i8> = (first..=last).map(|offset| if offset % 2 == 0 { ACCEPT } else { REJECT }).collect();
-        leader.ack(A, first, last, &types).unwrap();
-        leader.write();
-        end = last + 1;
+fn rejections_and_markers_after_a_paused_record_neither_stop_its_partition_nor_grow_its_state() {
+    let mut leader = with_a_paused_record(30_000);
+    leader.log.iter_mut().skip(1).step_by(3).for_each(|batch| batch.is_skipped = true);
+    let mut stored = Vec::new();
+    while let acquired @ [_, ..] = &leader.fetch(A, 500)[..] {
+        let acknowledge = |&(first, last, _): &(i64, i64, i16)| {
+            let types = (first..=last).map(|offset| if offset % 2 == 0 { ACCEPT } else { REJECT }).collect();
+            AckBatch { first, last, types }
+        };
+        let batches: Vec<_> = acquired.iter().map(acknowledge).collect();
+        leader.state.acknowledge(&batches, A, ACK_MS, &leader.limits).unwrap();
+        stored = merge(stored.iter().chain(&leader.write().batches), 0);
+        assert!(stored.len().max(leader.state.window.iter().len()) < 200);
     }
-    assert_eq!(end, 10_000);
+    assert_eq!(leader.state.window.end(), 30_000);
+    let mut next = loaded(0, &stored, &[]);
+    next.log = leader.log;
+    assert_eq!(next.fetch(B, 500), [(0, 0, 1)], "the next leader delivers only the paused record");
 }
 
 #[test]
 fn a_backoff_blocks_neither_a_rollback_nor_later_records_nor_retention() {
     let mut leader = leader(&[(0, 0), (1, 1)]);
+    leader.limits.backoff = BACKOFF;
     leader.fetch(A, 1);
     leader.ack(A, 0, 0, &[RELEASE]).unwrap();
-    write_with_backoff(&mut leader, false);
+    leader.fail_write();
     assert_eq!(leader.state.next_expiry_ms(), Some(1000), "the lock is restored");
-    leader.state.release(A, &leader.limits);
-    write_with_backoff(&mut leader, false);
+    leader.state.release(A, 0, &leader.limits);
+    leader.fail_write();
     assert!(!leader.state.needs_write());
     assert_eq!(leader.fetch(B, 10), [(1, 1, 1)]);
     leader.state.set_log_start_offset(1);
     assert_eq!(leader.state.window.start(), 1);
+}
+
+#[test]
+fn a_record_counts_as_dropped_only_once_that_is_stored() {
+    let mut leader = leader(&[(0, 2)]);
+    leader.limits.delivery_count = 1;
+    leader.fetch(A, 3);
+    leader.ack(A, 0, 2, &[RELEASE]).unwrap();
+    leader.fail_write();
+    assert_eq!(leader.state.take_counts(), Counts { released: 3, ..Counts::default() });
+    leader.ack_durably(A, 0, 0, ACCEPT);
+    leader.state.expire_locks(1000, &leader.limits);
+    leader.fail_write();
+    leader.write();
+    let dropped = ByCause { rejected: 0, delivery_limit: 2 };
+    let expected =
+        Counts { accepted: 1, expired_locks: 2, dropped, first_dropped_at_limit: Some(1), ..Counts::default() };
+    assert_eq!(leader.state.take_counts(), expected);
+}
+
+#[test]
+fn records_count_as_dropped_if_their_group_loses_its_dead_letter_topic() {
+    let mut leader = leader(&[(0, 1)]);
+    leader.limits.delivery_count = 1;
+    leader.limits.has_dead_letters = true;
+    leader.fetch(A, 2);
+    leader.ack_durably(A, 0, 0, RELEASE);
+    let due: Vec<_> = leader.state.undeliverable().collect();
+    leader.state.dead_letters_written(&due);
+    leader.ack_durably(A, 1, 1, RELEASE);
+    leader.state.drop_undeliverable();
+    assert_eq!(leader.write().start_offset, 2);
+    let counts = leader.state.take_counts();
+    let one = ByCause { rejected: 0, delivery_limit: 1 };
+    assert_eq!((counts.dead_letters, counts.dropped, counts.first_dropped_at_limit), (one, one, Some(1)));
 }

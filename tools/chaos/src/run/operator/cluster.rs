@@ -30,6 +30,7 @@ group.share.heartbeat.interval.ms=100
 group.share.assignment.interval.ms=0
 group.share.min.record.lock.duration.ms=2000
 group.share.record.lock.duration.ms=5000
+group.share.redelivery.backoff.ms=0
 log.retention.check.interval.ms=200
 log.cleaner.backoff.ms=200
 log.segment.delete.delay.ms=0

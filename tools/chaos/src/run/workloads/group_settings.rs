@@ -23,6 +23,9 @@ pub(crate) fn broker_settings() -> Vec<String> {
         "group.share.min.record.lock.duration.ms=10000".to_owned(),
         "group.share.record.lock.duration.ms=10000".to_owned(),
         format!("{DELIVERY_LIMIT_SETTING}{DELIVERY_LIMIT}"),
+        // The default pauses of ten deliveries would outlast a run.
+        "group.share.redelivery.backoff.ms=50".to_owned(),
+        "group.share.redelivery.backoff.max.ms=400".to_owned(),
     ];
     timeouts.chain(share).collect()
 }

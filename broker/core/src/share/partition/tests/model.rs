@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rand::prelude::*;
 
-use super::{ACCEPT, Leader, REJECT, RELEASE, RENEW, leader, stored};
+use super::{ACCEPT, BACKOFF, Leader, REJECT, RELEASE, RENEW, leader, stored};
 use crate::share::partition::{AckBatch, Demand, LogBatch, Owner, SharePartition, Update};
 use crate::share::state::DeliveryState;
 
@@ -33,11 +33,14 @@ impl World {
         leader.limits.record_locks = rng.random_range(5..60);
         leader.limits.delivery_count = rng.random_range(2..7);
         leader.limits.has_dead_letters = rng.random_bool(0.5);
+        if rng.random_bool(0.5) {
+            leader.limits.backoff = BACKOFF;
+        }
         let mut next = 0;
         for _ in 0..30 {
             let first = next + if rng.random_bool(0.1) { rng.random_range(1..80) } else { 0 };
             next = first + rng.random_range(1..12);
-            leader.log.push(LogBatch { first, last: next - 1, is_aborted: rng.random_bool(0.1) });
+            leader.log.push(LogBatch { first, last: next - 1, is_skipped: rng.random_bool(0.1) });
         }
         World {
             leader,
@@ -55,7 +58,7 @@ impl World {
     }
 
     fn records(&self) -> impl Iterator<Item = i64> + '_ {
-        self.leader.log.iter().filter(|batch| !batch.is_aborted).flat_map(|batch| batch.first..=batch.last)
+        self.leader.log.iter().filter(|batch| !batch.is_skipped).flat_map(|batch| batch.first..=batch.last)
     }
 
     fn fetch(&mut self, owner: Owner, demand: Demand) {
@@ -170,7 +173,7 @@ impl World {
             16 => self.pass_time(rng.random_range(0..700)),
             17 => self.write_dead_letters(rng.random_bool(0.7)),
             18 => {
-                self.leader.state.release(owner, &self.leader.limits);
+                self.leader.state.release(owner, self.now_ms, &self.leader.limits);
                 self.locks.retain(|_, lock| lock.0 != owner);
             }
             _ if rng.random_bool(0.4) => {
