@@ -68,7 +68,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 use arc_swap::ArcSwap;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{Append, AppendError, AppendOptions, Appended, Buffering, Log, Origin, StorageError, Ticket};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use uuid::Uuid;
 
 use ack_waiters::Waits;
@@ -85,6 +85,7 @@ use fetcher_link::FetcherLink;
 pub(crate) use fetcher_link::{Rechecks, sync_replicas};
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
+use jackdaw_broker_core::retention::history::RetentionHistory;
 use location::LogLocation;
 pub use location::LogRef;
 pub(crate) use removal::{RemovalLimits, resume};
@@ -129,6 +130,7 @@ pub struct Partition {
     is_stable_offset_due: AtomicBool,
     isr_membership: isr_membership::IsrMembership,
     config: ArcSwap<TopicConfig>,
+    retention_history: Mutex<RetentionHistory>,
     settings: BatchSettings,
     is_diskless: AtomicBool,
     mirror: MirrorState,
@@ -182,6 +184,7 @@ impl Partition {
         Arc::new(Partition {
             commits_after_sync: AtomicBool::new(is_internal(&topic)),
             sync_required_below: AtomicI64::new(sync_required_below),
+            retention_history: Mutex::new(RetentionHistory::new(log.size_bytes() > 0)),
             is_diskless: AtomicBool::new(config.is_diskless() && !is_internal(&topic)),
             topic,
             topic_id,
@@ -376,8 +379,14 @@ impl Partition {
         look(&self.config.load())
     }
 
+    /// What this replica remembers of its earlier retention. The lock must not be held across IO.
+    pub(crate) fn retention_history(&self) -> MutexGuard<'_, RetentionHistory> {
+        self.retention_history.lock()
+    }
+
     /// Puts a changed topic configuration into effect. It never waits: it leaves the mirror mode to [`Partition::try_update_role`].
     pub(crate) fn update_config(&self, config: Arc<TopicConfig>) {
+        self.with_config(|old| self.retention_history().note_change(old, &config));
         self.log().update_config(config.shared_log());
         let is_diskless = config.is_diskless() && !is_internal(&self.topic);
         self.config.store(config.clone());

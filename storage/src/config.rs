@@ -45,6 +45,9 @@ pub struct LogConfig {
     pub compact: bool,
     /// `retention.ms`; -1 for no bound.
     pub retention_ms: i64,
+    /// `retention.arrival.time.enable`: `retention_ms` counts from the later of a segment's largest timestamp and the
+    /// [arrival](crate::Arrival) of its last record, and `segment_ms` also applies to arrival times.
+    pub retention_from_arrival: bool,
     /// `retention.bytes`; -1 for no bound.
     pub retention_bytes: i64,
     /// `file.delete.delay.ms`: how long the files of what was deleted stay on the disk, renamed.
@@ -89,6 +92,7 @@ impl Default for LogConfig {
             delete: true,
             compact: false,
             retention_ms: 7 * 24 * 3600 * 1000,
+            retention_from_arrival: false,
             retention_bytes: -1,
             file_delete_delay_ms: 60_000,
             delete_retention_ms: 86_400_000,

@@ -4,7 +4,8 @@
 //! and a description. `entry` has the description, `keep` writes the files, `index` lists the entries, and `store` releases them.
 //! `space` has the rule by which deleted topics are evicted. There may be a day's worth of those, so startup only lists their names:
 //! whatever needs them reads them first.
-//! Retention, compaction and DeleteRecords remove segments by themselves, because they are meant to erase records.
+//! Retention, compaction and DeleteRecords remove segments by themselves, because they are meant to erase records. After the
+//! retention was shortened, the leader first keeps the expired segments with [`keep_expired`].
 
 mod entry;
 mod index;
@@ -131,7 +132,35 @@ pub(crate) fn discard<T>(
     result
 }
 
+/// Whether records that retention is about to delete can be kept. If not, it logs that they are erased.
+pub(crate) fn accepts_expired(store: &Store, request: &Request<'_>) -> Result<bool, StorageError> {
+    if store.is_disabled() {
+        return Ok(false);
+    }
+    let rejection = store.rejection_of_expired(request.disk)?;
+    if let Some(cause) = rejection {
+        request.expired_entry().report_erased(request.offsets.clone(), cause);
+    }
+    Ok(rejection.is_none())
+}
+
+/// Keeps whole segments durably, as far as there is space, and leaves them in their log.
+pub(crate) fn keep_expired(store: &Store, request: &Request<'_>, parts: &[Part]) -> Result<(), StorageError> {
+    let name = set_aside_name(request.topic, request.partition, DISCARDED);
+    let path = request.disk.root().join(&name);
+    let mut entry = request.expired_entry();
+    let failure = keep::files(request.disk, store, parts, &mut entry, &path)?;
+    report(&entry, &path, failure);
+    store.add(request.disk, name, entry);
+    Ok(())
+}
+
 impl Request<'_> {
+    /// The description of records that are deleted on purpose, so that their removal is no incident.
+    fn expired_entry(&self) -> Entry {
+        Entry { severity: Severity::Ordinary, ..self.entry() }
+    }
+
     /// The description, while nothing is kept yet.
     fn entry(&self) -> Entry {
         let first_offset = self.offsets.start;

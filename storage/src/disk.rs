@@ -450,6 +450,13 @@ impl Disk {
         Ok(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
     }
 
+    /// When a file or its attributes last changed on this disk, in ms since 1970. Unlike the modification time, it cannot be set.
+    pub(crate) fn changed_ms(&self, path: &Path) -> Result<i64, StorageError> {
+        use std::os::unix::fs::MetadataExt as _;
+        let metadata = fs::metadata(path).map_err(|e| StorageError::io("measure", path, e))?;
+        Ok(metadata.ctime().saturating_mul(1000).saturating_add(metadata.ctime_nsec() / 1_000_000))
+    }
+
     /// When a file was created. It is the last modification if that is earlier, or if the file system does not record it.
     pub(crate) fn created_ms(&self, path: &Path) -> Result<i64, StorageError> {
         let created = fs::metadata(path).and_then(|meta| meta.created()).ok();

@@ -112,7 +112,7 @@ pub use index::AbortedTxn;
 pub use journal::fuzzing;
 pub use log::excerpt::Excerpt;
 pub use log::{Append, Appended, Dropped, KeyEstimate, Log, Outlook, Retained, Slice, TimestampOffset};
-pub use log::{AppendOptions, Buffering, Gate, PausedLog, Preview};
+pub use log::{AppendOptions, Arrival, Buffering, Gate, PausedLog, Preview};
 pub use producers::{Origin, ProducerState, Ticket, TxnCheck};
 pub use retention::total::{History, Span};
 pub use retention::{Hold, Reason};

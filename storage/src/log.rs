@@ -5,6 +5,7 @@
 //! offset.
 
 mod append;
+mod arrival;
 mod buffering;
 mod close;
 mod compact;
@@ -40,6 +41,7 @@ mod retain;
 mod roll;
 mod rollback;
 mod segments;
+mod set_aside;
 mod start_file;
 mod stored_offsets;
 mod tiered;
@@ -67,6 +69,7 @@ use crate::producers::{ProducerState, Producers};
 use crate::segment::{End, Segment};
 use crate::tiering::Tiering;
 
+pub use arrival::Arrival;
 use compaction_lock::CompactionLock;
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
@@ -154,6 +157,8 @@ pub(crate) struct Writer {
     first_append_ms: Option<i64>,
     /// Whether the active segment already had records when the log was opened, which `first_append_ms` does not reflect yet.
     has_earlier_appends: bool,
+    /// When the first record of the active segment reached the partition's leader, once known.
+    first_arrival_ms: Option<i64>,
     /// The segments that have rolled since the last flush, with the files to write and to sync.
     pub(crate) sealed: Vec<Arc<SealedFiles>>,
     /// The next segment's file, created in advance.
@@ -188,6 +193,7 @@ impl Writer {
             first_timestamp: None,
             first_append_ms: None,
             has_earlier_appends: end.size > 0,
+            first_arrival_ms: None,
             sealed: Vec::new(),
             prepared: None,
             is_next_requested: false,
@@ -402,7 +408,7 @@ impl Log {
             if writer.producers.is_empty() {
                 return Ok(());
             }
-            writer.active.modified_ms()?
+            writer.active.arrival_ms()?
         };
         if now_ms.saturating_sub(written_ms) >= self.config.load().producer_id_expiration_ms {
             self.expire_producers(now_ms);

@@ -1,17 +1,17 @@
 //! Which segments have outlived their policy. Pure: facts of segments, the policy, the time and a hold in; how many of
 //! the oldest go, and why, out.
 //!
-//! The rules are Kafka's. Segments go from the front only, each by the first rule that holds:
+//! Segments go from the front only, each by the first rule that holds:
 //!
 //! - *log start*: it lies wholly below the log start offset. Holds under every policy.
 //! - *size*: the log without it still has `retention.bytes` or more.
 //! - *time*: its largest record timestamp (where no record has one: the time of its last write) is more than
-//!   `retention.ms` ago.
+//!   `retention.ms` ago. With `retention.arrival.time.enable`, so is the arrival of its last record (`segment/arrival.rs`).
 //!
 //! The last two need `cleanup.policy` to name delete. Nothing goes that the high watermark has not passed. The active
 //! segment goes too, if it holds something, all of it is due, and so is everything before it; a new one takes its place.
 //!
-//! On top of Kafka's rules, a [`Hold`] keeps segments that are due, within its caps. The first rule also covers the active
+//! A [`Hold`] keeps segments that are due, within its caps. The first rule also covers the active
 //! segment, because it is the only rule that applies to a follower.
 
 pub(crate) mod total;
@@ -34,8 +34,6 @@ pub struct Hold {
 impl Hold {
     /// Nobody holds anything.
     pub const NONE: Hold = Hold { keep_from: i64::MAX, max_ms: 0, max_bytes: 0 };
-    /// Keeps everything from the log start offset on, whatever the retention settings and the time are.
-    pub const ALL: Hold = Hold { keep_from: i64::MIN, max_ms: i64::MAX, max_bytes: u64::MAX };
 }
 
 /// Why a segment went.
@@ -106,8 +104,8 @@ fn is_near(config: &LogConfig, after: u64, age_ms: i64) -> bool {
         || (config.retention_ms >= 0 && age_ms >= near_ms(config.retention_ms))
 }
 
-/// Decides for the segments `0..count`, the last of which is the active one. `time_ms` returns a segment's largest timestamp, and
-/// `written_ms` the time of its last write. Both may read the disk, so they are called only where they matter.
+/// Decides for the segments `0..count`, the last of which is the active one. `time_ms` returns the time from which a segment's
+/// age counts, and `written_ms` its arrival time. Both may read the disk, so they are called only where they matter.
 pub(crate) fn plan<E>(
     count: usize,
     facts: impl Fn(usize) -> Facts,

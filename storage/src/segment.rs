@@ -24,6 +24,7 @@ use crate::index::{
 use crate::names::{ABORT_FLAG, SEGMENT_FILES, deleted_path, file_name};
 
 mod age;
+mod arrival;
 mod buffered;
 mod cache;
 mod end;
@@ -42,6 +43,7 @@ mod txns;
 mod unmapped;
 
 use age::TimestampCache;
+use arrival::CopiedArrival;
 pub(crate) use end::End;
 use end::{AtomicEnd, relative};
 use headers::Headers;
@@ -92,6 +94,7 @@ pub(crate) struct Segment {
     /// The index files were written or checked since startup.
     indexes_checked: AtomicBool,
     age: Mutex<TimestampCache>,
+    copied_arrival: CopiedArrival,
     /// The segment's files were replaced or removed, so it must not open any file by name.
     gone: AtomicBool,
     /// Held while `gone` is set, and while the index files are rebuilt.
@@ -135,6 +138,7 @@ impl Segment {
             sealed: AtomicBool::new(false),
             indexes_checked: AtomicBool::new(false),
             age: Mutex::default(),
+            copied_arrival: CopiedArrival::default(),
             gone: AtomicBool::new(false),
             names: Mutex::new(()),
             sketched: AtomicBool::new(false),

@@ -48,7 +48,7 @@ pub struct Upload {
     pub aborted: Vec<AbortedTxn>,
     /// The state after the last batch.
     pub end: Boundary,
-    /// When the segment was last written, in ms.
+    /// When the last record of the segment [arrived](crate::Arrival), in ms.
     pub written_ms: i64,
     pub(crate) file: DataFile,
     pub(crate) position: u64,
@@ -79,6 +79,6 @@ pub struct LocalSegment {
     pub bytes: u64,
     /// Its largest timestamp, or the time of its last write if no record has one.
     pub newest_ms: i64,
-    /// The time of its last write.
+    /// When its last record [arrived](crate::Arrival).
     pub written_ms: i64,
 }

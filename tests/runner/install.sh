@@ -36,9 +36,11 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
     extended | soak | packages | hosts) ((EUID == 0)) || cannot "tests/run $1 needs root, for loop devices, namespaces and chroot." ;;&
     extended)
       wanted+=(shellcheck)
-      cargo clippy --version &>/dev/null || rustup component add clippy || cannot "clippy is missing. Add it to the Rust toolchain." ;;&
-    extended | soak | scenarios | *chaos) compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime) ;;
+      cargo clippy --version &>/dev/null || rustup component add clippy || cannot "clippy is missing. Add it to the Rust toolchain." ;;
   esac
+  if [[ $1 =~ ^(extended|soak|scenarios|cargo|.*chaos)$ || " ${*:2} " == *" cluster "* ]]; then
+    compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' >/dev/null || missing+=(libfaketime)
+  fi
   if [[ $1 == extended || $1 == cargo || " ${*:2} " == *" cluster "* ]]; then wanted+=(prometheus); fi
   if [[ $1 == soak || " ${*:2} " == *" availability "* ]]; then wanted+=(rsync mkfs.ext4 unshare); fi
   [[ ${*:2} != *gray-failures* && ${*:2} != *production-day* ]] || wanted+=(ip unshare mkfs.ext4)

@@ -4,7 +4,7 @@
 //! first, and not the reverse.
 //!
 //! 1. [`limits`], [`budget`], [`clock`], [`latency`], [`config`], [`metadata`], [`TopicPartition`], and the state
-//!    machines [`group`], [`txn`], [`share`], [`fetch`], [`mirroring`], [`quota`] and [`bulk_io`]
+//!    machines [`group`], [`txn`], [`share`], [`fetch`], [`mirroring`], [`quota`], [`retention`] and [`bulk_io`]
 //! 2. [`controller`]: the active controller's decisions about the metadata
 //!
 //! Only [`config`] opens a file, and only [`clock`] reads the time.
@@ -22,6 +22,7 @@ pub mod limits;
 pub mod metadata;
 pub mod mirroring;
 pub mod quota;
+pub mod retention;
 pub mod share;
 mod topic_partition;
 pub mod txn;

@@ -5,6 +5,8 @@
 //! An error does not undo the deletion, and a retry succeeds once it is durable. An offline replica in the ELR fails the request
 //! without a wait, because the later requests of the connection would wait too.
 //!
+//! It also erases the records below its offset that a shortened retention has set aside (`tasks/discarded.rs`).
+//!
 //! The log start offset of a tiered partition is committed to its head first, so the request needs the controller, but not the
 //! object store.
 
@@ -210,6 +212,7 @@ fn delete(partition: &Partition, offset: i64) -> Result<i64, ResponseError> {
     check(partition, offset)?;
     let log = partition.log();
     let start = log.delete_records_before(offset).map_err(|error| errors::delete_records(&error).error)?;
+    partition.retention_history().note_delete_records(offset);
     // A reader below the new start must learn that it is out of range, and followers that they have to delete too.
     partition.wake_fetches();
     Ok(start)

@@ -79,7 +79,8 @@ fn is_past_retention(ctx: &Context<'_>, id: Uuid, topic: &DeletedTopic) -> bool 
     let is_past = |index| {
         // Only the bucket has the age of tiered records, so they count as past.
         topic.tiered.head(id, index).is_some_and(|head| !head.is_empty())
-            || DeletedCopy::first_timestamp(ctx.broker.topics.dirs(), (id, index)).is_some_and(|ms| ms < horizon_ms)
+            || DeletedCopy::first_timestamp(ctx.broker.topics.dirs(), (id, index), config.retention_from_arrival)
+                .is_some_and(|ms| ms < horizon_ms)
     };
     config.delete && config.retention_ms >= 0 && (0..).take(topic.partitions.len()).any(is_past)
 }

@@ -227,6 +227,7 @@ fn respond_from_memory(
             if version == 0 && is_duplicate {
                 continue;
             }
+            let mut deleted_end = None;
             let result = if let Err(denied) = allowed {
                 Err(denied)
             } else if is_duplicate {
@@ -235,6 +236,9 @@ fn respond_from_memory(
             } else {
                 find(&topic.name, &asked, ctx).and_then(|partition| {
                     check(&partition, &asked, visible, ctx.api_version)?;
+                    if asked.has_field(fields::WANTS_DELETED_END) {
+                        deleted_end = Some(partition.retention_history().deleted_end());
+                    }
                     let is_timed = asked.has_field(fields::WANTS_RECORD_TIMES)
                         && ctx.check_cluster(Operation::ClusterAction).is_ok();
                     let timed_offsets = if is_timed { asked.field(fields::WANTS_RECORD_TIMES) } else { None };
@@ -250,7 +254,7 @@ fn respond_from_memory(
                     Err(errors::PLACEHOLDER)
                 })
             };
-            let response = response(&asked, result, ctx.api_version);
+            let response = response(&asked, result, ctx.api_version).with_field(fields::DELETED_END, deleted_end);
             answers.insert(asked.partition_index, response);
         }
     }
@@ -358,8 +362,22 @@ fn look_up(
     let end = visible.end(partition);
     match version {
         0 => boundaries(partition, request, end, now_ms).map(Found::Boundaries),
+        _ if request.timestamp >= 0 && request.has_field(fields::BY_ARRIVAL) => {
+            first_retained(partition, request.timestamp, end).map(Found::Offset)
+        }
         _ => offset(partition, request.timestamp, end).map(Found::Offset),
     }
+}
+
+/// The first local record whose retention counts from `time_ms` or later.
+fn first_retained(partition: &Partition, time_ms: i64, end: i64) -> Result<Option<TimestampOffset>, ResponseError> {
+    let by_timestamp = offset(partition, time_ms, end)?;
+    if !partition.with_config(|config| config.retention_from_arrival) {
+        return Ok(by_timestamp);
+    }
+    let by_arrival = partition.log().first_arrived_since(time_ms).map_err(|error| errors::storage(&error).error)?;
+    let by_arrival = by_arrival.map(|offset| TimestampOffset { offset, timestamp: UNKNOWN, leader_epoch: -1 });
+    Ok(by_timestamp.into_iter().chain(by_arrival).min_by_key(|found| found.offset))
 }
 
 /// The segment boundaries up to the requested time, descending. `end` replaces those that the client cannot fetch yet.

@@ -11,7 +11,7 @@ use jackdaw_broker_core::metadata::mirrors::MirrorTopic;
 use jackdaw_broker_core::mirroring::progress::MirrorProgress;
 use jackdaw_protocol::records::{Batch, EndTransactionMarker, ResetScope, producer_reset};
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{AppendError, Buffering, Log, Origin, StorageError, TxnCheck};
+use jackdaw_storage::{AppendError, Arrival, Buffering, Log, Origin, StorageError, TxnCheck};
 use parking_lot::MutexGuard;
 
 use crate::partition::leader::Leader;
@@ -82,7 +82,9 @@ impl<'a> MirrorLeader<'a> {
         if log.log_end_offset() != from {
             return Err(MirrorError::Superseded);
         }
-        let appended = log.append_as_follower(self.epoch, batches, Buffering::Off, now_ms);
+        // The source does not report arrival times, but it had none of these records when this log was last caught up.
+        let arrival = self.partition.mirror().track(|it| it.caught_up_ms()).map_or(Arrival::Unknown, Arrival::After);
+        let appended = log.append_copy(self.epoch, batches, Buffering::Off, arrival, now_ms);
         // A first batch that begins below the log start offset has lowered the high watermark.
         log.set_high_watermark(log.log_start_offset());
         // An error may leave some of the batches appended.

@@ -103,6 +103,8 @@ pub(crate) struct PartitionRead {
     /// The replica that the consumer should read from instead.
     pub(crate) preferred_replica: Option<i32>,
     pub(crate) compaction: Compaction,
+    /// For a follower, the arrival time of the records, unless they are new and uncommitted.
+    pub(crate) arrival_ms: Option<i64>,
     /// Records were left out because they are not in the page cache: see [`Partition::load_records`].
     pub(crate) is_cold: bool,
     /// Records were left out because only the object store has them: see `tiering::reads`.
@@ -196,6 +198,7 @@ impl Partition {
             divergence: None,
             preferred_replica: None,
             compaction: Compaction::default(),
+            arrival_ms: None,
             is_cold: false,
             is_remote: false,
             has_pointers: false,
@@ -334,6 +337,10 @@ impl Partition {
         }
         if !read.records.is_empty() {
             read.compaction = Compaction { source, ..self.compaction_for(follower, params)? };
+            if is_behind || !log.has_just_arrived(params.fetch_offset) {
+                // If the time is unknown, a future one makes the follower keep the records as new ones.
+                read.arrival_ms = Some(log.arrival_ms(params.fetch_offset).ok().flatten().unwrap_or(i64::MAX));
+            }
             let (sent, produced) = (read.records.len() as u64, self.produced_bytes());
             if is_throttled {
                 let excess = if (follower.is_adding)(self) {

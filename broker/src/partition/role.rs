@@ -10,7 +10,7 @@ use std::time::Duration;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{AppendError, Buffering, StorageError};
+use jackdaw_storage::{AppendError, Arrival, Buffering, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::fetch_waiters::UNKNOWN_BYTES;
@@ -610,23 +610,24 @@ impl Partition {
         batches: &[Batch],
         now_ms: i64,
     ) -> Result<i64, AppendError> {
-        self.append_replicated(epoch, batches, i64::MAX, now_ms)
+        self.append_replicated(epoch, batches, i64::MAX, Arrival::Now, now_ms)
     }
 
-    /// [`Partition::append_as_follower`] of a response with this high watermark. Records above it are synced before the next
-    /// fetch acknowledges them, so they may stay in the log's buffer.
+    /// [`Partition::append_as_follower`] of records with a known `arrival`, from a response with this high watermark. Records above
+    /// it are synced before the next fetch acknowledges them, so they may stay in the log's buffer.
     pub(crate) fn append_replicated(
         self: &Arc<Self>,
         epoch: i32,
         batches: &[Batch],
         high_watermark: i64,
+        arrival: Arrival,
         now_ms: i64,
     ) -> Result<i64, AppendError> {
         let location = self.location.load();
         let is_uncommitted = high_watermark <= location.log.log_end_offset();
         let buffering =
             if is_uncommitted && !self.settings.write_caching() { Buffering::Deferred } else { Buffering::Off };
-        let appended = location.log.append_as_follower(epoch, batches, buffering, now_ms);
+        let appended = location.log.append_copy(epoch, batches, buffering, arrival, now_ms);
         // Do this even after an error, which may leave some batches appended. No sync is requested here, because the fetcher
         // syncs before it acknowledges the batches.
         self.require_sync_of_markers(batches, location.log.log_end_offset());

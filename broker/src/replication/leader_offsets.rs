@@ -110,6 +110,13 @@ impl Leaders<'_> {
         responses.into_iter().map(|(key, response)| (key, response.offset)).collect()
     }
 
+    /// The offsets below which DeleteRecords has erased records, in partitions that other brokers lead.
+    pub(crate) async fn deleted_ends(&self, partitions: impl IntoIterator<Item = PartitionId>) -> ByPartition<i64> {
+        let request = |(id, index)| (id, latest(index).with_field(fields::WANTS_DELETED_END, ()));
+        let responses = self.list(partitions.into_iter().map(request).collect()).await.into_iter();
+        responses.filter_map(|(key, response)| Some((key, response.field(fields::DELETED_END)?))).collect()
+    }
+
     async fn list(&self, partitions: Vec<(Uuid, ListOffsetsPartition)>) -> ByPartition<ListOffsetsPartitionResponse> {
         let image = self.broker.topics.image();
         let mut by_leader = BTreeMap::<i32, Requested>::new();

@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::fetch_response::PartitionData;
 use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{AppendError, Log, StorageError, confirmed_batches};
+use jackdaw_storage::{AppendError, Arrival, Log, StorageError, confirmed_batches};
 use parking_lot::Mutex;
 
 use crate::errors::reason;
@@ -372,6 +372,15 @@ impl Batches {
     }
 }
 
+/// When the records of a response reached the leader. Only a leader of an earlier release sends committed ones without that time.
+fn arrival_of(data: &PartitionData, log: &Log) -> Arrival {
+    match data.field(fields::ARRIVAL) {
+        Some(arrival_ms) => Arrival::At(arrival_ms),
+        None if data.high_watermark <= log.log_end_offset() => Arrival::Now,
+        None => Arrival::Unknown,
+    }
+}
+
 fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64) -> RoundResult {
     let Followed { partition, epoch, .. } = followed;
     let (topic, index) = (partition.topic(), partition.index());
@@ -381,6 +390,7 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
     let removal_offset = data.field(fields::REMOVAL_OFFSET);
     let offsets = |log: &Log| log.log_start_offset()..log.log_end_offset();
     let copy = source_of(&data).map(|source| (offsets(&partition.log()), source));
+    let arrival = arrival_of(&data, &partition.log());
     let records = data.records.unwrap_or_default();
     let bytes = records.len();
     // The batches before a corrupt one are appended, so that they survive when the leader steps down.
@@ -420,7 +430,7 @@ fn append(followed: &Followed, answer: &Answer, data: PartitionData, now_ms: i64
         let inherited = removal_offset.map_or(Ok(()), |offset| partition.log().raise_removal_offset(offset));
         inherited
             .map_err(AppendError::from)
-            .and_then(|()| partition.append_replicated(*epoch, batches, answer.high_watermark, now_ms))
+            .and_then(|()| partition.append_replicated(*epoch, batches, answer.high_watermark, arrival, now_ms))
     };
     match end {
         Ok(end) => {

@@ -1,7 +1,9 @@
 //! Removes discarded records: when they expire or exceed their budget, and when they are deleted from their partition. Also expires
 //! the report of possible losses, and on the active controller the deleted topics.
 //!
-//! Deletions are found by comparing each entry with the present state, so those that this broker has missed count too.
+//! Deletions are found by comparing each entry with the present state, so those that this broker has missed count too. The
+//! exception is what a shortened retention has set aside. That is below the log start offset from the beginning, so only a
+//! DeleteRecords request that the partition's leader remembers erases it early.
 //!
 //! Strays arise at startup, so their retention begins there, and an operator has that long to notice those of an earlier release.
 
@@ -121,6 +123,7 @@ async fn deletions(
     asks_leaders: bool,
 ) -> Vec<Deletion> {
     let (image, mut deletions, mut remote) = (broker.topics.image(), Vec::new(), Vec::new());
+    let mut shortened = Vec::new();
     let expired_ms = broker.clock.now_ms().saturating_sub(retention_ms(&image, &broker.config()));
     for kept in entries {
         let (entry, is_stray) = (&kept.entry, kept.entry.reason == Reason::Stray);
@@ -158,6 +161,16 @@ async fn deletions(
         if is_stray || matches!(entry.reason, Reason::MirrorRecreated | Reason::Restored) {
             continue;
         }
+        if entry.is_of_shortened_retention() {
+            let key = (topic.id, entry.partition);
+            // The request may also have reached this broker before it stopped leading.
+            let local = broker.topics.partition_by_id(topic.id, entry.partition);
+            deletions.extend(local.as_ref().and_then(|it| deletion(kept, it.retention_history().deleted_end())));
+            if asks_leaders && !local.is_some_and(|it| it.is_leader()) {
+                shortened.push((key, kept));
+            }
+            continue;
+        }
         if entry.severity > Severity::Ordinary && may_be_trimmed_by_size(broker, topic, entry.partition) {
             continue;
         }
@@ -173,6 +186,9 @@ async fn deletions(
     let partitions: HashSet<_> = remote.iter().map(|(partition, _)| *partition).collect();
     let starts: ByPartition<i64> = leaders.log_start_offsets(partitions).await;
     deletions.extend(remote.iter().filter_map(|(partition, kept)| deletion(kept, *starts.get(partition)?)));
+    let partitions: HashSet<_> = shortened.iter().map(|(partition, _)| *partition).collect();
+    let ends = leaders.deleted_ends(partitions).await;
+    deletions.extend(shortened.iter().filter_map(|(partition, kept)| deletion(kept, *ends.get(partition)?)));
     deletions
 }
 

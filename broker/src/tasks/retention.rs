@@ -11,6 +11,7 @@
 //! offset (`replication/round.rs`), and here it deletes only the segments below that.
 //!
 //! - `round`: the warnings and metrics of one round.
+//! - `safeguards`: suspends a deletion that the other brokers would not make, and sets aside what a shortened retention deletes.
 //! - `tiering/tasks/retention.rs`: retention over both tiers. Here, a tiered partition only loses local copies.
 //! - `remote_offsets`: committed offsets from other coordinators.
 //! - `share/retention.rs`: the start offsets of share groups, which count as their committed offsets.
@@ -18,6 +19,7 @@
 
 pub(crate) mod remote_offsets;
 pub(crate) mod round;
+pub(crate) mod safeguards;
 pub(crate) mod unread_loss;
 
 use std::sync::Arc;
@@ -25,9 +27,12 @@ use std::time::Duration;
 
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::budget::LogThrottle;
+use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::config::remote::HOLD_NOT_STARTED;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::names::is_internal;
+use jackdaw_broker_core::retention::Policy;
+use jackdaw_broker_core::retention::agreement::{Objection, OtherBrokers, Verdict};
 use jackdaw_storage::{Dropped, Hold, Log, Outlook, Reason, Retained, StorageError};
 use parking_lot::Mutex;
 
@@ -130,6 +135,8 @@ struct Enforced {
     /// The offsets of the groups, after the markers that follow them.
     committed: Vec<CommittedOffset>,
     retained: Result<Retained, StorageError>,
+    /// Why the leader has suspended a deletion, if it has.
+    objection: Option<Objection>,
 }
 
 impl Round<'_> {
@@ -142,12 +149,20 @@ impl Round<'_> {
         // A replica that becomes the leader after this check finds no offsets, so its hold keeps everything for this round.
         let partitions = found.iter().flatten().map(|(partition, _)| partition);
         let partitions: Vec<_> = partitions.filter(|it| applies_retention(it)).cloned().collect();
-        let committed = tokio::runtime::Handle::current().block_on(committed_offsets(self.broker, &partitions))?;
+        let is_due = found.iter().flatten().any(|(it, outlook)| outlook.is_due && applies_retention(it));
+        let (committed, others) = tokio::runtime::Handle::current().block_on(async {
+            tokio::join!(
+                committed_offsets(self.broker, &partitions),
+                safeguards::other_brokers(self.broker, self.now_ms, is_due)
+            )
+        });
+        let committed = committed?;
+        let others = is_due.then_some(&others);
         let committed_of = |it: &Partition| {
             committed.get(&TopicPartition::new(it.topic().clone(), it.index())).map_or(&[][..], Vec::as_slice)
         };
         let outcomes = in_parallel(&found, |of_dir| {
-            Vec::from_iter(of_dir.iter().map(|(it, outlook)| self.enforce(it, *outlook, committed_of(it))))
+            Vec::from_iter(of_dir.iter().map(|(it, outlook)| self.enforce(it, *outlook, committed_of(it), others)))
         });
         for ((partition, outlook), outcome) in found.iter().flatten().zip(outcomes.into_iter().flatten()) {
             self.report(partition, *outlook, outcome);
@@ -163,6 +178,7 @@ impl Round<'_> {
         for (log, outlook) in candidates {
             let hosted = registry.topic(log.topic()).and_then(|topic| topic.partition(log.partition()).ok());
             let Some(partition) = hosted.filter(|hosted| Arc::ptr_eq(&hosted.log(), log)) else { continue };
+            safeguards::note_check(self.broker, partition, self.now_ms);
             match outlook {
                 Ok(_) if log.tiering().is_some() => self.enforce_local(partition),
                 Ok(_) if self.now_ms < held_until_ms => {}
@@ -177,7 +193,16 @@ impl Round<'_> {
     /// Applies the local retention of a tiered partition. Its records stay readable, so no group loses or holds any.
     fn enforce_local(&self, partition: &Arc<Partition>) {
         let log = partition.log();
-        let dropped = match log.retain(self.now_ms, Hold::NONE) {
+        // By default the local limits follow the total ones, so a mistyped retention reaches the local segments first.
+        let config = partition.topic_config();
+        let set_aside = || match applies_retention(partition) {
+            true => {
+                let end = log.expired_end(&config.shared_log(), self.now_ms, Hold::NONE)?;
+                safeguards::set_aside(self.broker, partition, &config, end, self.now_ms)
+            }
+            false => Ok(()),
+        };
+        let dropped = match set_aside().and_then(|()| log.retain(self.now_ms, Hold::NONE)) {
             Ok(retained) => retained.dropped,
             Err(_) if log.is_deleted() || !self.is_online(partition) => return,
             Err(error) => return self.failed(partition, &error),
@@ -201,25 +226,54 @@ impl Round<'_> {
         tracing::warn!(%topic, partition, %error, "cannot enforce retention");
     }
 
-    fn enforce(&self, partition: &Arc<Partition>, outlook: Outlook, committed: &[CommittedOffset]) -> Enforced {
+    /// Without `others`, it deletes only the segments below the log start offset.
+    fn enforce(
+        &self,
+        partition: &Arc<Partition>,
+        outlook: Outlook,
+        committed: &[CommittedOffset],
+        others: Option<&OtherBrokers>,
+    ) -> Enforced {
         let log = partition.log();
         let config = partition.topic_config();
         let start_before = log.log_start_offset();
         let positions = positions_in(committed, start_before..outlook.near_until).into_iter();
         let next_records = positions.filter_map(|offset| Some((offset, next_local_record(partition, offset)?)));
         let committed = skip_markers(committed, start_before, &next_records.collect());
-        let hold = if applies_retention(partition) { hold(&config, &committed, start_before) } else { Hold::ALL };
-        let retained = log.retain(self.now_ms, hold);
+        let hold = hold(&config, &committed, start_before);
+        let verdict = match others.filter(|_| outlook.is_due && applies_retention(partition)) {
+            Some(others) => self.prepare_deletion(partition, &config, hold, others),
+            None => Ok(Verdict { end: i64::MIN, objection: None }),
+        };
+        let objection = verdict.as_ref().ok().and_then(|verdict| verdict.objection);
+        let retained = verdict.and_then(|verdict| log.retain_below(verdict.end, self.now_ms, hold));
         if log.log_start_offset() != start_before {
             // Also after an error, which may follow the move of the log start offset.
             partition.wake_fetches();
             partition.notify_fetcher();
         }
-        Enforced { start_before, committed, retained }
+        Enforced { start_before, committed, retained, objection }
+    }
+
+    /// Decides how far the leader deletes its log, and sets aside what a shortened retention has made expire.
+    fn prepare_deletion(
+        &self,
+        partition: &Partition,
+        config: &TopicConfig,
+        hold: Hold,
+        others: &OtherBrokers,
+    ) -> Result<Verdict, StorageError> {
+        let log = partition.log();
+        let end = log.expired_end(&config.shared_log(), self.now_ms, hold)?;
+        let expired_end = |policy: Policy, now_ms| log.expired_end(&policy.log_config(), now_ms, Hold::NONE);
+        let verdict = others.judge(config, end, self.now_ms, expired_end)?;
+        safeguards::set_aside(self.broker, partition, config, verdict.end, self.now_ms)?;
+        Ok(verdict)
     }
 
     fn report(&mut self, partition: &Arc<Partition>, outlook: Outlook, enforced: Enforced) {
-        let (log, Enforced { start_before, committed, retained }) = (partition.log(), enforced);
+        let log = partition.log();
+        let Enforced { start_before, committed, retained, objection } = enforced;
         match retained {
             Ok(retained) => {
                 self.dropped(partition, &retained.dropped, start_before, &committed);
@@ -231,7 +285,9 @@ impl Round<'_> {
             Err(_) if log.is_deleted() || !self.is_online(partition) => return,
             Err(error) => self.failed(partition, &error),
         }
-        if applies_retention(partition) {
+        if let Some(objection) = objection {
+            self.note_suspended(partition, objection);
+        } else if applies_retention(partition) {
             self.warn_ahead(partition, outlook, log.log_start_offset(), &committed);
         }
     }

@@ -29,7 +29,7 @@ use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
 use jackdaw_broker_core::metadata::tiered::{Head, Tiered};
 use jackdaw_broker_core::metadata::{backups, losses};
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{Log, PausedLog, Tiering};
+use jackdaw_storage::{Arrival, Log, PausedLog, Tiering};
 
 use crate::partition::{Partition, View};
 use crate::tiering::backup::BackupState;
@@ -324,7 +324,7 @@ impl TieredReplica<'_> {
             (TierStep::CatchUp { epoch, .. }, Some(Downloaded::Batches { from, batches }))
                 if self.partition.follows_in(*epoch) && end == *from =>
             {
-                self.partition.append_as_follower(*epoch, batches, now_ms)?;
+                self.partition.append_replicated(*epoch, batches, i64::MAX, Arrival::Unknown, now_ms)?;
             }
             (TierStep::EndTransactions { epoch, head }, Some(Downloaded::Footer { aborted, .. }))
                 if self.partition.follows_in(*epoch) =>

@@ -28,10 +28,11 @@ impl DeletedCopy {
         Some(DeletedCopy::new(&dirs[dir].dir().verify_soft_deleted(&kept).ok()??, &topic.tiered))
     }
 
-    /// The time of the oldest records that this broker has of the partition, if it is known. Blocks.
-    pub(crate) fn first_timestamp(dirs: &[Arc<DirHandle>], id: PartitionId) -> Option<i64> {
+    /// The time of the oldest records that this broker has of the partition, if it is known. With `from_arrival`, it is
+    /// no earlier than their arrival. Blocks.
+    pub(crate) fn first_timestamp(dirs: &[Arc<DirHandle>], id: PartitionId, from_arrival: bool) -> Option<i64> {
         let (dir, kept) = entry(dirs, id).filter(|(dir, _)| !dirs[*dir].health.is_hung())?;
-        dirs[dir].dir().first_discarded_timestamp(&kept)
+        dirs[dir].dir().first_discarded_timestamp(&kept, from_arrival)
     }
 
     /// The disk space that the partition takes on this broker. Blocks.

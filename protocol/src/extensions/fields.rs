@@ -81,9 +81,12 @@ tagged_fields! {
     }
     ListOffsetsPartition in ListOffsets Request.topics.partitions {
         WANTS_RECORD_TIMES: Vec<i64> = FIRST, "Requests the `RECORD_TIMES` of these offsets.";
+        WANTS_DELETED_END: () = FIRST + 1, "Requests `DELETED_END`.";
+        BY_ARRIVAL: () = FIRST + 2, "A lookup by time also finds a local segment that retention keeps for its arrival since then.";
     }
     ListOffsetsPartitionResponse in ListOffsets Response.topics.partitions {
         RECORD_TIMES: Vec<i64> = FIRST, "Each offset's next record: `i64::MAX` if none is committed, negative if unknown.";
+        DELETED_END: i64 = FIRST + 1, "The highest offset that DeleteRecords has named on this broker since its startup.";
     }
     ListOffsetsRequest in ListOffsets Request {
         WANTS_COMMITTED_ENDS: Vec<PartitionId> = FIRST, "From 0.1.0, instead of topics: requests `COMMITTED_ENDS`.";
@@ -111,6 +114,7 @@ tagged_fields! {
         COPY_SOURCE: CopySource = FIRST + 3, "Sent below the cleaned offset, so that a copy may continue despite `START_OVER`.";
         LOCAL_START: i64 = FIRST + 4, "With `OFFSET_MOVED_TO_TIERED_STORAGE`: the leader's local start offset.";
         POINTERS: Vec<Pointer> = FIRST + 5, "To a follower of a diskless topic, instead of records.";
+        ARRIVAL: i64 = FIRST + 6, "When the records' segment last got a record from a client, in ms. Omitted for new, uncommitted ones.";
     }
     DescribeTieringRequest in DescribeTiering Request {
         WANTS_LOCAL_LOGS: Vec<PartitionId> = FIRST, "Requests only the `LOCAL_LOGS` of these partitions.";

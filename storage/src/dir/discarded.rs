@@ -55,17 +55,19 @@ impl LogDir {
         is_short_of_space(&self.shared.disk)
     }
 
-    /// The largest timestamp of the first batch in an entry of discarded records, if it has one and can be read.
-    pub fn first_discarded_timestamp(&self, kept: &Kept) -> Option<i64> {
+    /// The largest timestamp of the first batch in an entry of discarded records, if it has one and can be read. With
+    /// `from_arrival`, the arrival time of its segment if that is later.
+    pub fn first_discarded_timestamp(&self, kept: &Kept, from_arrival: bool) -> Option<i64> {
         let (disk, path, start) = (&self.shared.disk, self.path().join(&*kept.name), kept.entry.kept_from);
         let segments = disk.list(&path).ok()?.into_iter().filter_map(|it| Some((base_of(&it.name, "log")?, it.len)));
         let (base, len) = segments.filter(|(base, _)| *base <= start).max()?;
         let file = disk.open_read(&path.join(file_name(base, "log"))).ok()?;
+        let arrival_ms = disk.modified_ms(file.path()).ok().filter(|_| from_arrival);
         let mut walker = Walker::new(&file, 0, len, base);
         for _ in 0..MAX_SKIPPED_BATCHES {
             let header = walker.next(|_| Want::Header).ok()??.header;
             if header.last_offset() >= start {
-                return Some(newest_known(&header)).filter(|timestamp| *timestamp >= 0);
+                return Some(newest_known(&header)).filter(|timestamp| *timestamp >= 0).max(arrival_ms);
             }
         }
         None

@@ -29,7 +29,8 @@ pub enum Reason {
     MirrorRewind,
     /// A rewind replaced the mirror topic by a new one of its name.
     MirrorRecreated,
-    /// The leader's log starts beyond the end of this one. Size-based retention may have deleted other records there than these.
+    /// On a follower, the leader's log starts beyond the end of this one, and size-based retention may have deleted other records
+    /// there than these. On a leader, a shortened retention has deleted them: see [`Entry::is_of_shortened_retention`].
     Retention,
     /// The follower copies the log again, because compaction on the leader has passed it.
     Compaction,
@@ -160,6 +161,13 @@ impl Entry {
     #[must_use]
     pub fn has_records(&self) -> bool {
         self.kept_from < self.end_offset
+    }
+
+    /// Whether a leader has kept these records because a shortened retention deleted them. They are below the log start offset
+    /// from the beginning. The entries that a follower keeps for the same reason are never ordinary.
+    #[must_use]
+    pub fn is_of_shortened_retention(&self) -> bool {
+        self.reason == Reason::Retention && self.severity == Severity::Ordinary
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {

@@ -59,6 +59,10 @@ impl Index {
         self.unheld.values().cloned().collect()
     }
 
+    pub(super) fn unheld_count(&self) -> usize {
+        self.unheld.len()
+    }
+
     pub(super) fn all(&self) -> Vec<Arc<Kept>> {
         self.unheld.values().chain(self.held.values()).cloned().collect()
     }

@@ -19,6 +19,9 @@ use crate::names::{is_soft_deleted_name, temporary_name};
 
 /// Bounds the memory and the inodes that small entries take. Those of deleted topics have [their own rule](space).
 const MAX_ENTRIES: usize = 10_000;
+/// Expired records add an entry in each round of retention. They stop early, so that they do not displace the first ones.
+const MAX_ENTRIES_FOR_EXPIRED: usize = MAX_ENTRIES / 10 * 9;
+const MANY_ENTRIES: &str = "the log directory has too many entries";
 const OVER_SHARE: &str = "they exceed log.discarded.max.disk.percent";
 const FEW_BLOCKS: &str = "the disk is over 80 % full";
 const FEW_INODES: &str = "over 80 % of the disk's inodes are used";
@@ -246,10 +249,22 @@ impl Store {
 
     /// Why nothing can be kept at present.
     pub(super) fn rejection(&self, disk: &Disk) -> Option<&'static str> {
-        if self.limits.lock().retention_ms == 0 {
+        if self.is_disabled() {
             return Some("log.discarded.retention.ms is 0");
         }
         disk.is_full().then_some(FULL)
+    }
+
+    pub(super) fn is_disabled(&self) -> bool {
+        self.limits.lock().retention_ms == 0
+    }
+
+    /// Why records that retention deletes cannot be kept at present. An operator may have shortened it to free disk space.
+    pub(super) fn rejection_of_expired(&self, disk: &Disk) -> Result<Option<&'static str>, StorageError> {
+        if is_short_of_space(disk)? {
+            return Ok(Some(FEW_BLOCKS));
+        }
+        Ok((self.index.lock().unheld_count() >= MAX_ENTRIES_FOR_EXPIRED).then_some(MANY_ENTRIES))
     }
 
     /// Finds space for a copy of `bytes`, if necessary by evicting less valuable entries. Returns the cause if there is none.
@@ -313,7 +328,7 @@ impl Store {
             {
                 self.remove(disk, kept)?;
             } else if following >= MAX_ENTRIES {
-                entry.report_erased(entry.kept_from..entry.end_offset, "the log directory has too many entries");
+                entry.report_erased(entry.kept_from..entry.end_offset, MANY_ENTRIES);
                 self.remove(disk, kept)?;
             }
         }

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::{AtFlags, StatxFlags};
 use rustix::io::Errno;
@@ -243,7 +244,15 @@ impl DataFile {
         evicted.map_err(|e| StorageError::io("drop the cached pages of", &self.path, e))
     }
 
-    /// Copies the modification time of `other`, from which tools derive the age of a segment without timestamps.
+    /// Sets the modification time, which is a segment's arrival time. A failure only makes its records stay longer.
+    pub(crate) fn set_modified_ms(&self, time_ms: i64) {
+        let since = Duration::from_millis(time_ms.try_into().unwrap_or(0));
+        if let Some(time) = UNIX_EPOCH.checked_add(since) {
+            let _ = self.file.set_modified(time);
+        }
+    }
+
+    /// Copies the modification time of `other`.
     pub(crate) fn take_time_of(&self, other: &DataFile) {
         if let Ok(modified) = other.file.metadata().and_then(|meta| meta.modified()) {
             let _ = self.file.set_modified(modified);
@@ -317,9 +326,13 @@ impl DataFile {
     }
 
     /// Truncates the file; with its own length, frees the blocks beyond it. Must not truncate bytes that a reader of a map may
-    /// hold: reading them raises SIGBUS.
+    /// hold: reading them raises SIGBUS. The modification time stays, because no record has arrived.
     pub(crate) fn set_len(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {
-        disk.change(Operation::Truncate, &self.path, || self.system.set_len(&self.file, &self.path, len))
+        let modified = self.file.metadata().and_then(|metadata| metadata.modified());
+        disk.change(Operation::Truncate, &self.path, || self.system.set_len(&self.file, &self.path, len))?;
+        // A failure only makes a segment's records stay longer.
+        let _ = modified.and_then(|modified| self.file.set_modified(modified));
+        Ok(())
     }
 }
 

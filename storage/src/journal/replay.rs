@@ -56,7 +56,11 @@ pub(crate) fn replay(disk: &Disk, is_clean: bool, suspects: &Suspects, synced: &
     let rule = read_rule(disk, &mut files)?;
     if !is_clean {
         let has_flaw = files.iter().any(|found| found.flaw.is_some_and(|flaw| flaw.may_lose_records()));
-        restore(disk, &files, &rule, Restored::new(lacks_entries || has_flaw), suspects, synced)?;
+        let mut journaled_ms = 0;
+        for found in &files {
+            journaled_ms = journaled_ms.max(disk.modified_ms(found.file.path())?);
+        }
+        restore(disk, &files, &rule, Restored::new(lacks_entries || has_flaw, journaled_ms), suspects, synced)?;
         if has_flaw {
             suspects.add_all(disk)?;
         }

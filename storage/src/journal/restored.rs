@@ -26,6 +26,8 @@ struct Target {
     position: u64,
     /// The journal has an entry at position 0 of the segment, so the file's directory entry may not be synced.
     is_new: bool,
+    /// When the journal was last written, which is the latest time at which the entries can have arrived.
+    journaled_ms: i64,
 }
 
 #[derive(Default)]
@@ -36,6 +38,8 @@ pub(super) struct Restored {
     created: Vec<PathBuf>,
     /// Some journal entries are lost, and may have included `Forget` entries that void the remaining ones.
     may_be_void: bool,
+    /// When the journal was last written.
+    journaled_ms: i64,
     entries: u64,
     bytes: u64,
     written_bytes: u64,
@@ -43,8 +47,8 @@ pub(super) struct Restored {
 
 impl Restored {
     /// With `may_be_void`, replay only fills the parts of a segment that were never written, because an entry may be outdated.
-    pub(super) fn new(may_be_void: bool) -> Restored {
-        Restored { may_be_void, ..Restored::default() }
+    pub(super) fn new(may_be_void: bool, journaled_ms: i64) -> Restored {
+        Restored { may_be_void, journaled_ms, ..Restored::default() }
     }
 
     /// Recreates the directory and files of a new log, as far as a power failure has undone their creation.
@@ -81,7 +85,8 @@ impl Restored {
                 if !disk.exists(&path)? {
                     return disk.check_link(&partition).map(|()| false);
                 }
-                unknown.insert(Target { path, pending: Vec::new(), position: 0, is_new: false })
+                let journaled_ms = self.journaled_ms;
+                unknown.insert(Target { path, pending: Vec::new(), position: 0, is_new: false, journaled_ms })
             }
         };
         if self.may_be_void && target.has_other_bytes(disk, bytes, location.position.into())? {
@@ -146,7 +151,11 @@ impl Target {
         }
         self.position += bytes.len() as u64;
         let file = disk.open_data(&self.path, false)?;
-        match file.write_all_at(disk, &mut [IoSlice::new(&bytes)], position) {
+        // The replay must not renew the segment's arrival time.
+        let arrival_ms = if file.len()? < self.position { self.journaled_ms } else { disk.modified_ms(&self.path)? };
+        let written = file.write_all_at(disk, &mut [IoSlice::new(&bytes)], position);
+        file.set_modified_ms(arrival_ms);
+        match written {
             // Copy-on-write file systems need new blocks even to overwrite. On them, appends go straight to the file, so if only
             // the process crashed, the segment already has these bytes and the failed write does not matter.
             Err(error) if error.is_full_disk() => {

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use jackdaw_protocol::records::{Batch, HEADER_LEN, Header, PATCHED_LEN, patched_head, stamp_log_append_time};
 
 use super::undo::Undo;
-use super::{Append, AppendOptions, Appended, Buffering, Gate, Log, Preview, Writer};
+use super::{Append, AppendOptions, Appended, Arrival, Buffering, Gate, Log, Preview, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::error::{AppendError, StorageError};
 use crate::index::{AbortedTxn, IndexEntry};
@@ -73,6 +73,8 @@ pub(super) struct Staged {
     pub(super) head_len: usize,
     pub(super) last_offset: i64,
     pub(super) max_timestamp: i64,
+    /// When the batch reached the partition's leader, if it is a copy of earlier records.
+    pub(super) copied_arrival_ms: Option<i64>,
 }
 
 impl Staged {
@@ -85,6 +87,20 @@ impl Staged {
 impl Writer {
     pub(super) fn has_many_unsynced(&self) -> bool {
         self.sealed.len() > UNSYNCED_MAX
+    }
+
+    /// Sets the arrival time of the last staged batch, which may be the first one of its segment.
+    fn stage_arrival(&mut self, arrival: Arrival, is_first: bool, now_ms: i64) {
+        let Some(staged) = self.scratch.staged.last_mut() else { return };
+        staged.copied_arrival_ms = arrival.earlier_ms(staged.max_timestamp, now_ms);
+        if is_first {
+            self.first_arrival_ms = Some(staged.copied_arrival_ms.unwrap_or(now_ms));
+        }
+    }
+
+    /// The latest arrival time of the staged batches, if all of them are copies of earlier records.
+    fn staged_arrival_ms(&self) -> Option<i64> {
+        self.scratch.staged.iter().try_fold(0, |latest: i64, staged| Some(latest.max(staged.copied_arrival_ms?)))
     }
 
     /// Clears the state of producers if this control batch is a producer reset.
@@ -113,7 +129,7 @@ impl Log {
     ) {
         let first = out.len();
         let mut writer = self.writer.lock();
-        let result = self.append_locked(&mut writer, batches, options, now_ms, &mut |it| out.push(it));
+        let result = self.append_locked(&mut writer, batches, options, Arrival::Now, now_ms, &mut |it| out.push(it));
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         if let Err((written, error)) = result {
@@ -157,6 +173,7 @@ impl Log {
         writer: &mut Writer,
         batches: &[Append<'_>],
         AppendOptions { check, gate, buffering }: AppendOptions<'_>,
+        arrival: Arrival,
         now_ms: i64,
         report: &mut dyn FnMut(Result<Appended, AppendError>),
     ) -> Result<(), (usize, StorageError)> {
@@ -193,13 +210,15 @@ impl Log {
                 report(Err(rejected));
                 continue;
             }
-            let must_roll = self.must_roll(writer, &config, append, now_ms);
+            let must_roll = self.must_roll(writer, &config, append, arrival, now_ms);
             if must_roll.inspect_err(|_| self.undo_staged(writer)).map_err(|e| (written, e))? {
                 self.write_staged(writer, &config, batches, Buffering::Off, now_ms).map_err(|e| (written, e))?;
                 written = index;
                 self.roll(writer, &config).map_err(|e| (written, e))?;
             }
+            let is_first = writer.end.size == 0;
             report(Ok(self.stage(writer, &config, index, append, marker, now_ms)));
+            writer.stage_arrival(arrival, is_first, now_ms);
         }
         self.write_staged(writer, &config, batches, buffering, now_ms).map_err(|e| (written, e))
     }
@@ -286,7 +305,14 @@ impl Log {
         }
         writer.end.offset = last_offset + 1;
         writer.end.size += append.batch.size_in_bytes() as u32;
-        writer.scratch.staged.push(Staged { index, head, head_len, last_offset, max_timestamp });
+        writer.scratch.staged.push(Staged {
+            index,
+            head,
+            head_len,
+            last_offset,
+            max_timestamp,
+            copied_arrival_ms: None,
+        });
         self.appended(base_offset, last_offset, config, max_timestamp, false)
     }
 
@@ -320,6 +346,10 @@ impl Log {
             writer.active.set_capacity(config.segment_bytes.max(writer.end.size));
         }
         let bytes = writer.end.size - before.size;
+        let copied_arrival_ms = writer.staged_arrival_ms();
+        writer.active.note_arrival(copied_arrival_ms)?;
+        // The buffer knows only the time of the append.
+        let buffering = if copied_arrival_ms.is_some() { Buffering::Off } else { buffering };
         let is_buffered = self.prepare_buffer(writer, buffering, bytes)?;
         if u64::from(writer.end.size) > writer.reservation.blocks.end {
             self.reserve(writer, config, before.size.into())?;
@@ -327,6 +357,7 @@ impl Log {
         let is_deferred = is_buffered && buffering == Buffering::Deferred && writer.reservation.blocks.are_guaranteed;
         if !is_deferred {
             self.write_to_file(writer, batches, before.size.into())?;
+            writer.active.store_copied_arrival()?;
         }
         self.index_staged(writer, config, batches)?;
         if is_buffered {

@@ -90,6 +90,8 @@ impl Log {
         let batches: Result<Vec<Batch>, _> = Batch::split_all(bytes).collect();
         let batches = batches.map_err(|error| segment.corrupt(0, &error.to_string()))?;
         let batches = confirmed_batches(&batches);
+        // If the source segment has just been replaced or its disk has failed, these records count as new.
+        let copied_arrival_ms = segment.arrival_ms().ok();
         writer.scratch.clear();
         for (index, batch) in batches.iter().enumerate() {
             let header = batch.header();
@@ -121,6 +123,7 @@ impl Log {
                 head_len: 0,
                 last_offset,
                 max_timestamp,
+                copied_arrival_ms,
             });
         }
         let appends: Vec<_> =

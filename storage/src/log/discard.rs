@@ -23,7 +23,7 @@ impl Log {
         discard(directory.as_deref().map(|directory| directory.discarded()), &request, records, remove)
     }
 
-    fn discard_request(&self, reason: Reason, from: i64, restart_offset: i64) -> Request<'_> {
+    pub(super) fn discard_request(&self, reason: Reason, from: i64, restart_offset: i64) -> Request<'_> {
         Request {
             disk: &self.disk,
             topic: &self.topic,

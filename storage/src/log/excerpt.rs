@@ -25,6 +25,8 @@ pub struct Excerpt {
     pub aborted: Vec<AbortedTxn>,
     /// If compaction has removed a record from these batches, the record that superseded it is below this offset.
     pub compactable_end: i64,
+    /// The latest arrival time of their segments, in ms.
+    pub arrival_ms: i64,
     files: VecDeque<(DataFile, Range<u64>)>,
 }
 
@@ -48,6 +50,7 @@ impl Log {
                     if end.offset <= offsets.end { end.size.into() } else { position_of(segment, &file, offsets.end)? };
                 if from < until {
                     excerpt.size += until - from;
+                    excerpt.arrival_ms = excerpt.arrival_ms.max(segment.arrival_ms()?);
                     excerpt.files.push_back((file, from..until));
                 }
             }

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, filler};
 
-use super::{Append, AppendOptions, Buffering, Log, Writer};
+use super::{Append, AppendOptions, Arrival, Buffering, Log, Writer};
 use crate::discard::Reason;
 use crate::error::{AppendError, StorageError};
 use crate::producers::Origin;
@@ -16,6 +16,17 @@ const GAP_MAX: i64 = i32::MAX as i64 / 2;
 const FILLERS_MAX: usize = 64;
 
 impl Log {
+    /// [`Log::append_copy`] of batches that have just reached the leader.
+    pub fn append_as_follower(
+        &self,
+        epoch: i32,
+        batches: &[Batch],
+        buffering: Buffering,
+        now_ms: i64,
+    ) -> Result<i64, AppendError> {
+        self.append_copy(epoch, batches, buffering, Arrival::Now, now_ms)
+    }
+
     /// Appends batches from the leader of `epoch`, in order and unchanged, and returns the log end offset. An empty log accepts a
     /// first batch that begins below its end, because the leader's log may start within a batch.
     ///
@@ -24,22 +35,23 @@ impl Log {
     /// # Errors
     /// No batch is appended if one overlaps the preceding offsets or has an older leader epoch than its predecessor, or if
     /// `epoch` is below the fence. Also fails if the disk fails.
-    pub fn append_as_follower(
+    pub fn append_copy(
         &self,
         epoch: i32,
         batches: &[Batch],
         buffering: Buffering,
+        arrival: Arrival,
         now_ms: i64,
     ) -> Result<i64, AppendError> {
         let (Some(first), true) = (batches.first(), self.log_end_offset() == self.log_start_offset()) else {
-            return self.append_leaders(epoch, batches, buffering, now_ms);
+            return self.append_leaders(epoch, batches, buffering, arrival, now_ms);
         };
         let header = first.header();
         let start = self.log_start_offset();
         if header.base_offset() < start && header.last_offset() >= start {
             self.begin_below(epoch, header.base_offset(), start)?;
         }
-        self.append_leaders(epoch, batches, buffering, now_ms)
+        self.append_leaders(epoch, batches, buffering, arrival, now_ms)
     }
 
     /// Restarts an empty log at `offset`, with the higher log start offset `start`. The fence is checked under the same lock as
@@ -60,6 +72,7 @@ impl Log {
         epoch: i32,
         batches: &[Batch],
         buffering: Buffering,
+        arrival: Arrival,
         now_ms: i64,
     ) -> Result<i64, AppendError> {
         let mut writer = self.writer.lock();
@@ -79,7 +92,7 @@ impl Log {
         let mut rejection = None;
         let report = &mut |result: Result<_, _>| rejection = rejection.take().or(result.err());
         let options = AppendOptions { buffering, ..AppendOptions::default() };
-        let written = self.append_locked(&mut writer, appends, options, now_ms, report);
+        let written = self.append_locked(&mut writer, appends, options, arrival, now_ms, report);
         let unsynced = writer.has_many_unsynced();
         drop(writer);
         written.map_err(|(_, error)| AppendError::Storage(error))?;

@@ -56,7 +56,7 @@ impl Log {
     pub fn last_segment_modified_by(&self, time_ms: i64) -> Result<Option<i64>, StorageError> {
         self.with_segments(|segments| {
             for segment in segments.iter().rev() {
-                if segment.modified_ms()? <= time_ms {
+                if segment.arrival_ms()? <= time_ms {
                     return Ok(Some(segment.base().max(self.local_start_offset())));
                 }
             }

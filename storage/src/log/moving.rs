@@ -116,6 +116,7 @@ impl Log {
             to.mark_fresh(&mut new);
             to.raise_fence(self.fence.load(Ordering::Acquire));
             new.first_append_ms = writer.first_append_ms;
+            new.first_arrival_ms = writer.first_arrival_ms;
             let snapshot = to.path.join(file_name(new.end.offset, "snapshot"));
             to.disk.write_file(&snapshot, &encode_snapshot(&new.producers))?;
             to.adopt_start(self);

@@ -128,7 +128,7 @@ impl Log {
     }
 
     /// Calls `look` with the local segment that has the next record from `offset` on.
-    fn with_segment_of<T>(&self, offset: i64, look: impl FnOnce(&Arc<Segment>) -> T) -> Option<T> {
+    pub(super) fn with_segment_of<T>(&self, offset: i64, look: impl FnOnce(&Arc<Segment>) -> T) -> Option<T> {
         let segments = self.segments.load();
         let first = segments.partition_point(|s| s.base() <= offset).saturating_sub(1);
         // After compaction, the next record may be in a later segment.

@@ -73,9 +73,9 @@ impl Log {
             _ => false,
         };
         if config.delete && config.retention_ms >= 0 && !is_empty {
-            let newest_ms = segments[plan.start].newest_ms()?;
-            goes_at_ms = (plan.near > plan.start).then(|| newest_ms.saturating_add(config.retention_ms));
-            look_at_ms = newest_ms.saturating_add(near_ms(config.retention_ms));
+            let start_ms = segments[plan.start].retention_start_ms(&config, i64::MIN)?;
+            goes_at_ms = (plan.near > plan.start).then(|| start_ms.saturating_add(config.retention_ms));
+            look_at_ms = start_ms.saturating_add(near_ms(config.retention_ms));
         }
         Ok(Outlook { is_due: plan.due > 0 || self.has_pending_removal(), near_until, goes_at_ms, look_at_ms })
     }
@@ -90,10 +90,30 @@ impl Log {
     ///
     /// For a tiered log, see [`Log::set_tiering`].
     pub fn retain(&self, now_ms: i64, hold: Hold) -> Result<Retained, StorageError> {
+        self.retain_below(i64::MAX, now_ms, hold)
+    }
+
+    /// The offset up to which the local segments have expired under `config` and are not kept by `hold`; the local start offset if
+    /// none has. Changes nothing. For a tiered log, it says that the records have expired in both tiers.
+    pub fn expired_end(&self, config: &LogConfig, now_ms: i64, hold: Hold) -> Result<i64, StorageError> {
+        self.with_segments(|segments| {
+            let plan = self.plan_with(segments, config, now_ms, &hold)?;
+            let last = segments[plan.start..plan.drop].last();
+            Ok(last.map_or(self.local_start_offset(), |segment| segment.end().offset))
+        })
+    }
+
+    /// [`Log::retain`], except that the size and time limits spare the segments that end above `limit`.
+    pub fn retain_below(&self, limit: i64, now_ms: i64, hold: Hold) -> Result<Retained, StorageError> {
         if let Some(tiering) = self.tiering() {
             return self.retain_local(tiering, now_ms);
         }
-        let ahead = self.plan(&self.segments.load(), &self.config.load(), now_ms, &hold)?;
+        let plan_below = |segments: &[Arc<Segment>], config: &LogConfig| {
+            let plan = self.plan(segments, config, now_ms, &hold)?;
+            let below = segments[..plan.drop].partition_point(|segment| segment.end().offset <= limit);
+            Ok::<_, StorageError>(Plan { drop: below.max(plan.start), ..plan })
+        };
+        let ahead = plan_below(&self.segments.load(), &self.config.load())?;
         self.warn_of_future(ahead, now_ms)?;
         if ahead.drop == 0 {
             self.retry_removal()?;
@@ -105,7 +125,7 @@ impl Log {
         self.check_writable()?;
         let config = self.config.load();
         let segments = self.segments.load_full();
-        let plan = self.plan(&segments, &config, now_ms, &hold)?;
+        let plan = plan_below(&segments, &config)?;
         let mut dropped = self.describe(&segments[..plan.drop], &segments, plan, &config, now_ms)?;
         if plan.drop == segments.len() && !unless_full(self.roll(&mut writer, &config))? {
             // The disk is too full to roll, so keep the active segment for now. Deleting the other segments frees space.
@@ -125,7 +145,16 @@ impl Log {
         // Disable size and time retention while records are only in tiered storage: deleting a local segment would move the log
         // start offset past all of them.
         let keep_all = self.has_remote_part().then(|| LogConfig { delete: false, ..config.clone() });
-        let config = keep_all.as_ref().unwrap_or(config);
+        self.plan_with(segments, keep_all.as_ref().unwrap_or(config), now_ms, hold)
+    }
+
+    fn plan_with(
+        &self,
+        segments: &[Arc<Segment>],
+        config: &LogConfig,
+        now_ms: i64,
+        hold: &Hold,
+    ) -> Result<Plan, StorageError> {
         let bounds = Bounds { log_start: self.local_start_offset(), high_watermark: self.high_watermark(), now_ms };
         let facts = |i: usize| {
             let end = segments[i].end();
@@ -133,8 +162,8 @@ impl Log {
         };
         // Retention deletes only segments that are older than this time, so only their largest timestamps must be verified.
         let horizon_ms = now_ms.saturating_sub(config.retention_ms);
-        let time_ms = |i: usize| segments[i].surely_newest_ms(horizon_ms);
-        plan(segments.len(), facts, time_ms, |i| segments[i].modified_ms(), config, bounds, hold)
+        let time_ms = |i: usize| segments[i].retention_start_ms(config, horizon_ms);
+        plan(segments.len(), facts, time_ms, |i| segments[i].arrival_ms(), config, bounds, hold)
     }
 
     pub(super) fn describe(
@@ -170,6 +199,15 @@ impl Log {
                 topic = %self.topic, partition = self.partition, base_offset = segment.base(), newest_ms, now_ms,
                 "a segment has timestamps in the future, which delays time-based retention of it and all later \
                  segments; limit producers' timestamps with message.timestamp.after.max.ms"
+            );
+        }
+        let start_ms = segment.retention_start_ms(&self.config.load(), i64::MIN)?;
+        if start_ms.saturating_sub(now_ms) >= FUTURE_MIN_MS && segment.tell_future_once() {
+            tracing::warn!(
+                topic = %self.topic, partition = self.partition, path = %segment.path("log").display(),
+                arrival_ms = start_ms, now_ms,
+                "a segment arrived in the future, which delays time-based retention of it and all later segments; correct \
+                 this broker's clock, or else the modification time of the file"
             );
         }
         Ok(())

@@ -13,7 +13,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::append::base_offset;
 use super::reservation::Blocks;
-use super::{Append, Log, Writer};
+use super::{Append, Arrival, Log, Writer};
 use crate::config::{LogConfig, TimestampType};
 use crate::disk::{DataFile, Disk, Lease};
 use crate::error::StorageError;
@@ -240,6 +240,7 @@ impl Log {
         writer.since_index = 0;
         writer.first_timestamp = None;
         (writer.first_append_ms, writer.has_earlier_appends) = (None, false);
+        writer.first_arrival_ms = None;
         writer.is_next_requested = false;
         self.queue_roll_for_flush(writer);
         self.queue_for_upload();
@@ -253,6 +254,7 @@ impl Log {
         writer: &mut Writer,
         config: &LogConfig,
         append: &Append<'_>,
+        arrival: Arrival,
         now_ms: i64,
     ) -> Result<bool, StorageError> {
         let End { offset, size } = writer.end;
@@ -275,9 +277,23 @@ impl Log {
         };
         let first = writer.first_timestamp()?;
         let first_append = *writer.first_append_ms.get_or_insert(now_ms);
-        let age = if first >= 0 { timestamp.saturating_sub(first) } else { now_ms.saturating_sub(first_append) };
+        let mut age = if first >= 0 { timestamp.saturating_sub(first) } else { now_ms.saturating_sub(first_append) };
+        if config.retention_from_arrival {
+            // Otherwise records whose timestamps do not advance would renew the age of one segment until it is full.
+            let arrival_ms = arrival.earlier_ms(newest_known(&header), now_ms).unwrap_or(now_ms);
+            age = age.max(arrival_ms.saturating_sub(self.first_arrival_ms(writer)?));
+        }
         let segment_ms = config.max_segment_ms();
         Ok(age > segment_ms.saturating_sub(self.jitter(config, segment_ms, writer.active.base())))
+    }
+
+    /// When the first record of the active segment reached the partition's leader. If that is unknown, as after a restart, the
+    /// creation time of its file, or the segment's arrival time if that is earlier.
+    fn first_arrival_ms(&self, writer: &mut Writer) -> Result<i64, StorageError> {
+        match writer.first_arrival_ms {
+            Some(first_ms) => Ok(first_ms),
+            None => Ok(*writer.first_arrival_ms.insert(self.disk.created_ms(&writer.active.path("log"))?)),
+        }
     }
 
     /// The time of the first append to the active segment. If that is unknown, as after a restart, the creation time of its file.

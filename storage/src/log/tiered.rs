@@ -87,7 +87,7 @@ impl Log {
         let bounds = Bounds { log_start: self.local_start_offset(), high_watermark: self.high_watermark(), now_ms };
         let facts = |i: usize| Facts { end: segments[i].end().offset, size: segments[i].end().size };
         let time_ms = |i: usize| self.local_age_from(&segments[i]);
-        let plan = plan(segments.len(), facts, time_ms, |i| segments[i].modified_ms(), &config, bounds, &Hold::NONE)?;
+        let plan = plan(segments.len(), facts, time_ms, |i| segments[i].arrival_ms(), &config, bounds, &Hold::NONE)?;
         let rolled = &segments[..plan.due.min(segments.len() - 1)];
         let tiered = rolled.partition_point(|segment| segment.end().offset <= tiering.tiered_end);
         let delete = tiered.max(plan.start).min(rolled.len());
@@ -95,9 +95,9 @@ impl Log {
     }
 
     /// The time from which `local.retention.ms` counts. Timestamps in the future do not keep a segment on the disk
-    /// (KAFKA-20609).
+    /// (KAFKA-20609). Nor does a recent arrival, because the records stay readable in tiered storage.
     fn local_age_from(&self, segment: &Segment) -> Result<i64, StorageError> {
-        Ok(segment.newest_ms()?.min(segment.modified_ms()?))
+        Ok(segment.newest_ms()?.min(segment.arrival_ms()?))
     }
 
     /// [`Log::retention_outlook`] of a tiered log. It reports no records as near deletion, because locally deleted records stay

@@ -247,6 +247,7 @@ impl Log {
         writer.since_index = u64::from(writer.end.size - active.walk_start(offset)?);
         writer.first_timestamp = None;
         writer.first_append_ms = None;
+        writer.first_arrival_ms = None;
         writer.names_dirty = true;
         writer.active = active;
         writer.closed_at = None;
@@ -405,6 +406,7 @@ impl Log {
             copy.write_all_at(&self.disk, &mut [std::io::IoSlice::new(&filler)], u64::from(end.size))?;
             end.size += filler.len() as u32;
         }
+        copy.take_time_of(source);
         copy.sync(&self.disk)?;
         let scan = scan_headers(old, &copy, end.size, u64::from(self.config.load().index_interval_bytes))?;
         Ok((scan.index, scan.times))

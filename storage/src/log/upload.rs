@@ -76,7 +76,7 @@ impl Log {
                     .collect(),
                 producers: encode_snapshot(&state.producers),
             },
-            written_ms: segment.modified_ms()?,
+            written_ms: segment.arrival_ms()?,
             file,
             position,
             end_position,
@@ -105,13 +105,13 @@ impl Log {
     }
 
     /// The time of the first append to the segment that has the next record at or after `offset`, in ms. If that is unknown, as
-    /// for a rolled segment, the file's modification time. Blocks.
+    /// for a rolled segment, the time of the file's last change on this disk. Blocks.
     pub fn segment_written_ms(&self, offset: i64) -> Result<Option<i64>, StorageError> {
         self.with_segments(|segments| {
             let Some(segment) = first_from(segments, offset) else { return Ok(None) };
             let writer = self.writer.try_lock().filter(|writer| Arc::ptr_eq(&writer.active, segment));
             let first_append_ms = writer.and_then(|writer| writer.first_append_ms);
-            first_append_ms.map_or_else(|| segment.modified_ms(), Ok).map(Some)
+            first_append_ms.map_or_else(|| self.disk.changed_ms(&segment.path("log")), Ok).map(Some)
         })
     }
 
@@ -146,7 +146,7 @@ impl Log {
                     end_offset: end.offset,
                     bytes: end.size.into(),
                     newest_ms,
-                    written_ms: segment.modified_ms()?,
+                    written_ms: segment.arrival_ms()?,
                 })
             };
             self.above_start(segments).iter().filter(|segment| segment.end().size > 0).map(describe).collect()

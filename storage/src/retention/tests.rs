@@ -138,7 +138,8 @@ fn a_hold_of_old_timestamps_counts_from_the_last_write() {
 
 #[test]
 fn a_hold_does_not_keep_what_lies_below_the_log_start() {
-    assert_eq!(decide(&FOUR, &policy(0, 0), 20, i64::MAX, &Hold::ALL).drop, 2);
+    let all = Hold { keep_from: i64::MIN, max_ms: i64::MAX, max_bytes: u64::MAX };
+    assert_eq!(decide(&FOUR, &policy(0, 0), 20, i64::MAX, &all).drop, 2);
 }
 
 #[test]

@@ -15,8 +15,15 @@ pub struct Span {
     pub bytes: u64,
     /// Its largest timestamp, or the time of its last write if no record has one.
     pub newest_ms: i64,
-    /// The time of its last write.
+    /// When its last record [arrived](crate::Arrival).
     pub written_ms: i64,
+}
+
+impl Span {
+    /// The time from which `retention.ms` counts.
+    fn start_ms(&self, config: &LogConfig) -> i64 {
+        if config.retention_from_arrival { self.newest_ms.max(self.written_ms) } else { self.newest_ms }
+    }
 }
 
 /// The records of a partition in both tiers, each counted once.
@@ -44,11 +51,11 @@ impl History {
             }
         };
         let bounds = Bounds { log_start: self.log_start, high_watermark: i64::MAX - 1, now_ms };
-        let time_ms = |i: usize| Ok::<_, Infallible>(spans[i].newest_ms);
+        let time_ms = |i: usize| Ok::<_, Infallible>(spans[i].start_ms(config));
         let Ok(plan) = plan(spans.len() + later, facts, time_ms, |i| Ok(spans[i].written_ms), config, bounds, hold);
 
         let ages = spans.first().filter(|_| config.delete && config.retention_ms >= 0);
-        let after_ms = |ms: i64| ages.map(|first| first.newest_ms.saturating_add(ms));
+        let after_ms = |ms: i64| ages.map(|first| first.start_ms(config).saturating_add(ms));
         let outlook = Outlook {
             is_due: plan.due > 0,
             near_until: spans[..plan.near].last().map_or(self.log_start, |span| span.end_offset),
@@ -63,7 +70,7 @@ impl History {
                 base_offset: std::mem::replace(&mut start, span.end_offset),
                 end_offset: span.end_offset,
                 bytes: capped(span.bytes),
-                reason: reason(config, after, now_ms.saturating_sub(span.newest_ms)).unwrap_or(Reason::LogStart),
+                reason: reason(config, after, now_ms.saturating_sub(span.start_ms(config))).unwrap_or(Reason::LogStart),
             }
         });
         (outlook, Retained { dropped: dropped.collect(), held_bytes: plan.held_bytes })

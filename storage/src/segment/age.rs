@@ -6,6 +6,7 @@ use jackdaw_protocol::records::HEADER_LEN;
 
 use super::scan::scan_headers;
 use super::{Header, Segment};
+use crate::config::LogConfig;
 use crate::error::StorageError;
 use crate::index::{TimeEntry, TimeIndex};
 use crate::times::newest_known;
@@ -47,9 +48,16 @@ impl Segment {
         self.newest_ms()
     }
 
+    /// The time from which `retention.ms` counts under `config`. It is exact if it is earlier than `horizon_ms`.
+    pub(crate) fn retention_start_ms(&self, config: &LogConfig, horizon_ms: i64) -> Result<i64, StorageError> {
+        let arrival_ms = if config.retention_from_arrival { self.arrival_ms()? } else { i64::MIN };
+        let newest_ms = if arrival_ms >= horizon_ms { self.newest_ms()? } else { self.surely_newest_ms(horizon_ms)? };
+        Ok(newest_ms.max(arrival_ms))
+    }
+
     /// Whether the segment's last write is recent enough that a record may have this timestamp.
     pub(super) fn may_reach(&self, timestamp: i64) -> Result<bool, StorageError> {
-        let written = self.modified_ms()?;
+        let written = self.arrival_ms()?;
         Ok(written.saturating_add(CLOCKS_AHEAD_MS) >= timestamp)
     }
 
@@ -67,7 +75,7 @@ impl Segment {
         }
         let newest = match self.stored_largest()? {
             Some(timestamp) => timestamp,
-            None => self.modified_ms()?,
+            None => self.arrival_ms()?,
         };
         let mut age = self.age.lock();
         // If the time index was completed concurrently, `newest` is stale and must not be cached.

@@ -26,16 +26,11 @@ impl Segment {
         self.unwritten().map_or(end, |unwritten| end.min(unwritten.from))
     }
 
-    /// The time of the segment's last append in ms, including buffered appends.
-    pub(crate) fn modified_ms(&self) -> Result<i64, StorageError> {
-        let appended_ms = self.unwritten().map_or(i64::MIN, |unwritten| unwritten.appended_ms);
-        Ok(self.disk.modified_ms(&self.path("log"))?.max(appended_ms))
-    }
-
     /// Writes the buffer's unwritten batches to the file. After an error they stay in the buffer. The caller holds the append
     /// lock, as for `empty_buffer` and `release_buffer`.
     pub(crate) fn write_buffer(&self) -> Result<(), StorageError> {
         let Some(buffer) = self.buffer.get() else { return Ok(()) };
+        let unwritten = buffer.unwritten();
         buffer.write_with(|bytes, position| {
             let file = self.file_for_write().inspect_err(|error| {
                 // The segment file was removed externally. Take the directory offline: the buffered records may be acknowledged,
@@ -45,7 +40,12 @@ impl Segment {
                     self.disk.take_offline(error);
                 }
             });
-            file?.write_all_at(&self.disk, &mut [IoSlice::new(bytes)], position.into())
+            let file = file?;
+            file.write_all_at(&self.disk, &mut [IoSlice::new(bytes)], position.into())?;
+            if let Some(unwritten) = unwritten {
+                file.set_modified_ms(unwritten.appended_ms);
+            }
+            Ok(())
         })
     }
 

@@ -159,7 +159,7 @@ impl Segment {
             Ok(false) => {}
             // The age of a corrupt segment falls back to its last write time.
             Err(StorageError::Corrupt { .. }) => {
-                let written = self.modified_ms()?;
+                let written = self.arrival_ms()?;
                 self.age.lock().hidden_ms = Some(written);
             }
             Err(error) => return Err(error),

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that meets a surprise should stop right there")]
 #![allow(clippy::disallowed_methods, reason = "a test measures how long things take and looks at the files")]
 
+mod arrival;
 mod compaction;
 mod configs;
 mod damage;
@@ -24,6 +25,7 @@ mod rebalance;
 mod reference;
 mod restart;
 mod retention;
+mod shortened_retention;
 mod size_rule;
 mod start;
 mod transactions;

@@ -15,8 +15,12 @@ use crate::configs::{set, topic_config};
 const HOUR_MS: i64 = 3_600_000;
 const OFFSET_OUT_OF_RANGE: i16 = 1;
 
+/// These tests give records their age with timestamps. `arrival.rs` tests the default, under which that is not possible.
 fn options() -> Options {
-    Options::new().set("log.retention.check.interval.ms", 10).set("metrics.listener", "127.0.0.1:0")
+    Options::new()
+        .set("log.retention.arrival.time.enable", false)
+        .set("log.retention.check.interval.ms", 10)
+        .set("metrics.listener", "127.0.0.1:0")
 }
 
 #[track_caller]
@@ -29,28 +33,28 @@ pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 }
 
 /// A topic in which each batch begins a segment.
-fn create(client: &mut Client, name: &str, configs: &[(&str, &str)]) {
+pub(crate) fn create(client: &mut Client, name: &str, configs: &[(&str, &str)]) {
     let small = [("internal.segment.bytes", "300")];
     requests::create_topic_with(client, name, 1, &[&small[..], configs].concat());
 }
 
 /// Appends one segment of 10 records, so many hours old.
-fn segment(client: &mut Client, name: &str, hours: i64) {
+pub(crate) fn segment(client: &mut Client, name: &str, hours: i64) {
     let values = (0..10).map(|i| format!("record {i} of ten"));
     requests::produce(client, name, 0, &Batch::of(values).timestamp(now_ms() - hours * HOUR_MS));
 }
 
-fn start_of(client: &mut Client, name: &str) -> i64 {
+pub(crate) fn start_of(client: &mut Client, name: &str) -> i64 {
     requests::list_offset(client, name, 0, -2)
 }
 
 #[track_caller]
-fn starts_at(client: &mut Client, name: &str, offset: i64) {
+pub(crate) fn starts_at(client: &mut Client, name: &str, offset: i64) {
     until(&format!("{name} starts at {offset}"), || start_of(client, name) == offset);
 }
 
 /// Returns after a round of retention that began after this was called.
-fn a_round(client: &mut Client) {
+pub(crate) fn a_round(client: &mut Client) {
     let name = crate::unique("round");
     create(client, &name, &[("retention.ms", "1")]);
     segment(client, &name, 1);

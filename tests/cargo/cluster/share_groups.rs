@@ -55,6 +55,7 @@ fn a_share_group_keeps_its_members_and_its_state_through_failovers() {
         .set("share.coordinator.state.topic.replication.factor", 3)
         .set("share.coordinator.state.topic.min.isr", 2)
         .set("log.retention.check.interval.ms", 200)
+        .set("log.retention.arrival.time.enable", false)
         .start();
     let configs = [("retention.ms", "3600000"), ("internal.segment.bytes", "300"), ("retention.hold.groups", GROUP)];
     cluster.create_topic(TOPIC, PARTITIONS, 3, &configs);

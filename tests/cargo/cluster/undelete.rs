@@ -297,7 +297,8 @@ fn undeletion_needs_yes_only_for_remaining_records_that_are_past_their_retention
     cluster.produce(TOPIC, 0, &Batch::of(["new"]).timestamp(now_ms()));
     for (change, needs_yes) in [
         ("topic alter orders --config retention.ms=3h", false),
-        ("topic alter orders --config retention.ms=1h --yes", true),
+        ("topic alter orders --config retention.ms=1h --yes", false),
+        ("topic alter orders --config retention.arrival.time.enable=false --yes", true),
         ("topic trim orders --offset 1 --yes", false),
     ] {
         hints(&cluster, change, 0);

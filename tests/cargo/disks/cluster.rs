@@ -101,6 +101,7 @@ fn a_follower_with_a_full_disk_recovers_by_itself_when_the_leader_deletes_old_re
         .set_of(3, "log.dirs", volume.path().join("data").display())
         .set_of(3, "metadata.log.dir", metadata.path().display())
         .set("log.retention.check.interval.ms", 50)
+        .set("log.retention.arrival.time.enable", false)
         .set("log.journal.max.bytes", 0)
         .set("balancer.mode", "off")
         .start();

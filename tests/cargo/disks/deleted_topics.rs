@@ -1,4 +1,4 @@
-//! Deleted topics stay while their disk has space, and are evicted when blocks or inodes run short.
+//! Deleted topics stay while their disk has space, and are evicted when blocks or inodes run short. So do the records of a shortened retention.
 
 use std::fs;
 use std::process::Command;
@@ -72,4 +72,22 @@ fn the_oldest_deleted_topics_release_their_inodes() {
     }
     broker.wait_for("the eviction", || entries(&broker, "first") == 0 && entries(&broker, "second") < 50);
     assert!(entries(&broker, "second") > 0, "1 % of the inodes stays");
+}
+
+#[test]
+fn a_shorter_retention_relieves_a_disk_that_is_over_80_percent_full_at_once() {
+    let volume = Volume::new(FileSystem::Ext4, 64);
+    let options = Options::new().data_dir(&volume.path().join("data")).set("log.retention.check.interval.ms", 10);
+    let broker = options.set("log.journal.max.bytes", 0).start();
+    let client = &mut broker.client();
+    requests::create_topic(client, "orders", 1);
+    requests::produce(client, "orders", 0, &Batch::of(["order"]));
+    let space = rustix::fs::statvfs(volume.path()).unwrap();
+    let filler_bytes = (space.f_bavail - space.f_blocks / 8) * space.f_frsize;
+    fs::write(volume.path().join("filler"), vec![1; filler_bytes.try_into().unwrap()]).unwrap();
+
+    requests::alter_topic(client, "orders", &[("retention.ms", "1")]);
+    broker.wait_for("retention", || requests::list_offset(client, "orders", 0, -2) == 1);
+    broker.wait_for_log("the disk is over 80 % full");
+    assert_eq!(entries(&broker, "orders"), 0);
 }

@@ -40,10 +40,11 @@ pub(crate) struct Both {
     with_epochs: bool,
 }
 
-/// What makes a broker of ours look after its logs as often as the Kafka of these tests.
+/// What makes a broker of ours look after its logs as often as the Kafka of these tests, and by the same rules.
 pub(crate) fn our_options() -> Options {
     Options::new()
         .set("log.retention.check.interval.ms", "100")
+        .set("log.retention.arrival.time.enable", false)
         .set("log.cleaner.backoff.ms", "100")
         .set("log.cleaner.dedupe.buffer.size", "4194304")
         .set("log.initial.task.delay.ms", "0")

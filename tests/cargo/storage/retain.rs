@@ -82,7 +82,7 @@ fn an_active_segment_below_the_leaders_log_start_is_deleted_without_any_retentio
     log.update_config(LogConfig { retention_ms: -1, ..config() });
     assert_eq!(log.follow_log_start(2).unwrap(), 2);
     assert_eq!(candidates(&dir, NOW), [0]);
-    let dropped = log.retain(NOW, Hold::ALL).unwrap().dropped;
+    let dropped = log.retain_below(i64::MIN, NOW, Hold::NONE).unwrap().dropped;
     assert_eq!(Vec::from_iter(dropped.iter().map(|it| (it.base_offset, it.reason))), [(1, Reason::LogStart)]);
     assert_eq!((log.log_start_offset(), log.log_end_offset(), log.size_bytes()), (2, 2, 0));
     assert!(candidates(&dir, NOW).is_empty());

@@ -308,7 +308,9 @@ fn the_state_log_is_pruned_without_losing_idle_partitions() {
 
 #[test]
 fn retention_holds_records_for_a_share_group_and_warns_of_them() {
-    let mut it = Fixture::with(Options::new().set("log.retention.check.interval.ms", 50));
+    let mut it = Fixture::with(
+        Options::new().set("log.retention.check.interval.ms", 50).set("log.retention.arrival.time.enable", false),
+    );
     let configs = [("retention.ms", "3600000"), ("internal.segment.bytes", "300"), ("retention.hold.groups", GROUP)];
     requests::create_topic_with(&mut it.client, "held", 1, &configs);
     for hours in [4, 3, 2, 0] {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use jackdaw_client::{Client, ClientError, Offsets, READ_UNCOMMITTED, Topic, topic_name};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::ListOffsetsRequest;
 use jackdaw_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 
@@ -83,10 +84,20 @@ type Batch<'a> = BTreeMap<&'a str, BTreeMap<i32, i64>>;
 /// Runs the lookups in one round trip. A request may name a partition only once, so further lookups in the same
 /// partition go into further requests, which are pipelined.
 pub(crate) async fn list(survey: &Survey<'_>, topics: &Topics, lookups: &Lookups) -> Listed {
+    list_with(survey, topics, lookups, false).await
+}
+
+/// Finds the first records whose retention counts from the given times or later. Jackdaw includes the records that have arrived since
+/// then, and Apache Kafka responds by timestamps, which is its own rule.
+pub(crate) async fn list_retained(survey: &Survey<'_>, topics: &Topics, lookups: &Lookups) -> Listed {
+    list_with(survey, topics, lookups, true).await
+}
+
+async fn list_with(survey: &Survey<'_>, topics: &Topics, lookups: &Lookups, by_arrival: bool) -> Listed {
     let mut listed = Listed::default();
     let batches = batches(topics, lookups, &mut listed.errors);
     let requests: Vec<(i32, ListOffsetsRequest)> =
-        batches.iter().map(|((leader, _), batch)| (*leader, request(batch))).collect();
+        batches.iter().map(|((leader, _), batch)| (*leader, request(batch, by_arrival))).collect();
     let responses = join_all(requests.iter().map(|(leader, request)| survey.send(*leader, request))).await;
     for (((_, layer), batch), response) in batches.iter().zip(responses) {
         let response = match response {
@@ -137,11 +148,12 @@ fn batches<'a>(
     batches
 }
 
-fn request(batch: &Batch<'_>) -> ListOffsetsRequest {
+fn request(batch: &Batch<'_>, by_arrival: bool) -> ListOffsetsRequest {
     let topics = batch.iter().map(|(name, times)| {
         let partitions = times
             .iter()
-            .map(|(&index, &time)| ListOffsetsPartition::default().with_partition_index(index).with_timestamp(time));
+            .map(|(&index, &time)| ListOffsetsPartition::default().with_partition_index(index).with_timestamp(time))
+            .map(|partition| partition.with_field(fields::BY_ARRIVAL, by_arrival.then_some(())));
         ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions.collect())
     });
     ListOffsetsRequest::default()

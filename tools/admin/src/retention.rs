@@ -70,7 +70,9 @@ pub fn may_delete_records(key: &str, before: Option<&str>, after: Option<&str>) 
             .is_none_or(|after| after.trim().parse::<i64>().is_ok() && limit(after) < before.map_or(u64::MAX, limit)),
         "cleanup.policy" => after.is_none_or(|after| has_more(after, before.unwrap_or_default())),
         "retention.hold.groups" => before.is_none_or(|before| has_more(before, after.unwrap_or_default())),
-        "remote.storage.enable" => before.is_none_or(is_true) && !after.is_some_and(is_true),
+        "remote.storage.enable" | "retention.arrival.time.enable" => {
+            before.is_none_or(is_true) && !after.is_some_and(is_true)
+        }
         _ => false,
     }
 }

@@ -14,18 +14,25 @@ use crate::source::{FileToCopy, FoundPartition};
 const STEP: usize = 32 << 20;
 const BUFFER: usize = 1 << 20;
 
-/// Copies `from` to `to`, which must not exist, and tells each number of bytes as they are done; not synced.
-pub fn file(from: &Path, to: &Path, mut done: impl FnMut(u64)) -> io::Result<u64> {
+/// Copies `from` to `to`, which must not exist, and reports each number of bytes as they are done; not synced. The copy keeps the
+/// modification time, from which retention counts the age of a segment.
+pub fn file(from: &Path, to: &Path, done: impl FnMut(u64)) -> io::Result<u64> {
     let source = File::open(from)?;
-    let len = source.metadata()?.len();
+    let metadata = source.metadata()?;
     let target = File::create_new(to)?;
-    if rustix::fs::ioctl_ficlone(&target, &source).is_ok() {
+    let copied = contents(&source, &target, metadata.len(), done)?;
+    target.set_modified(metadata.modified()?)?;
+    Ok(copied)
+}
+
+fn contents(source: &File, target: &File, len: u64, mut done: impl FnMut(u64)) -> io::Result<u64> {
+    if rustix::fs::ioctl_ficlone(target, source).is_ok() {
         done(len);
         return Ok(len);
     }
     let mut copied = 0;
     loop {
-        match rustix::fs::copy_file_range(&source, None, &target, None, STEP) {
+        match rustix::fs::copy_file_range(source, None, target, None, STEP) {
             Ok(0) => return Ok(copied),
             Ok(n) => {
                 copied += n as u64;
@@ -79,7 +86,7 @@ fn least_room(found: &FoundPartition) -> u64 {
     files.into_iter().map(|(len, room)| room.min(len)).sum()
 }
 
-fn by_hand(mut source: File, mut target: File, mut done: impl FnMut(u64)) -> io::Result<u64> {
+fn by_hand(mut source: &File, mut target: &File, mut done: impl FnMut(u64)) -> io::Result<u64> {
     let mut buffer = vec![0; BUFFER];
     let mut copied = 0;
     loop {

@@ -94,7 +94,7 @@ pub struct ProduceArgs {
     /// Ignore the timestamps in JSON lines, and write each record with the current time
     #[arg(long, requires = "json")]
     renew_timestamps: bool,
-    /// Write the timestamps in JSON lines even if the topic's retention would delete the records at once
+    /// Write the timestamps in JSON lines even if a topic that ignores arrival times, as in Kafka, would delete the records at once
     #[arg(long, requires = "json", conflicts_with = "renew_timestamps")]
     keep_timestamps: bool,
     /// Size at which a batch is sent, before compression

@@ -126,7 +126,7 @@ fn metric_labels_have_no_control_characters() {
         text.split_once("\r\n\r\n").unwrap().1.to_owned()
     };
     cli.ok(&["quota", "set", "--default-client-id", "request_percentage=1000"]);
-    cli.ok(&["topic", "create", "expired", "-p", "1"]);
+    cli.ok(&["topic", "create", "expired", "-p", "1", "-c", "retention.ms=1"]);
     cli.ok(&["group", "reset", HOSTILE, "expired", "--offset", "0", "--yes"]);
     let mut client = cli.broker.client();
     requests::produce(&mut client, "expired", 0, &Batch::of(["old"]).timestamp(1));

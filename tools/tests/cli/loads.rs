@@ -7,6 +7,7 @@ use serde_json::json;
 use super::*;
 
 const TEN_MINUTES: &str = "retention.ms=600000";
+const BY_TIMESTAMPS: &str = "retention.arrival.time.enable=false";
 
 /// One line for each partition and age in minutes.
 fn lines(records: &[(i32, i64)]) -> String {
@@ -66,7 +67,7 @@ fn ignored_partitions_are_selected_by_key() {
 #[test]
 fn records_that_retention_would_delete_at_once_need_an_option() {
     let cli = Cli::new();
-    cli.ok(&["topic", "create", "load-old", "-p", "2", "-c", TEN_MINUTES]);
+    cli.ok(&["topic", "create", "load-old", "-p", "2", "-c", TEN_MINUTES, "-c", BY_TIMESTAMPS]);
     let (old, started) = (lines(&[(0, 70), (0, 20)]), now_ms());
     let (in_other_partition, in_other_segment) = (lines(&[(0, 20), (1, 0)]), lines(&[(0, 20_000), (0, 0)]));
     for input in [&old, &in_other_partition, &in_other_segment] {
@@ -83,7 +84,7 @@ fn records_that_retention_would_delete_at_once_need_an_option() {
 #[test]
 fn a_long_pipe_of_expired_records_fails_at_its_end() {
     let cli = Cli::new();
-    cli.ok(&["topic", "create", "load-long", "-p", "1", "-c", TEN_MINUTES]);
+    cli.ok(&["topic", "create", "load-long", "-p", "1", "-c", TEN_MINUTES, "-c", BY_TIMESTAMPS]);
     let error = cli.feed(&["produce", "load-long", "--json"], &lines(&[(0, 20)]).repeat(120_000)).expect(1).err;
     assert!(error.contains("all lines were sent, but line 1"), "{error}");
 }
@@ -91,7 +92,7 @@ fn a_long_pipe_of_expired_records_fails_at_its_end() {
 #[test]
 fn expired_records_that_an_equal_topic_retains_are_copied_with_a_warning() {
     let cli = Cli::new();
-    cli.ok(&["topic", "create", "load-from", "load-to", "-p", "1", "-c", TEN_MINUTES]);
+    cli.ok(&["topic", "create", "load-from", "load-to", "-p", "1", "-c", TEN_MINUTES, "-c", BY_TIMESTAMPS]);
     cli.write(&["produce", "load-from", "--json", "--keep-timestamps"], &lines(&[(0, 70), (0, 20), (0, 1)]));
     let copied = cli.feed(&["produce", "load-to", "--json"], &cli.ok(&["consume", "load-from", "-e", "--json"]));
     assert!(copied.expect(0).err.contains("older than the retention.ms"));
@@ -103,9 +104,11 @@ fn old_timestamps_are_accepted_if_retention_ignores_them() {
     let cli = Cli::new();
     for config in ["retention.ms=-1", "cleanup.policy=compact", "message.timestamp.type=LogAppendTime"] {
         let topic = format!("load-{}", config.replace('=', "-"));
-        cli.ok(&["topic", "create", &topic, "-p", "1", "-c", config]);
+        cli.ok(&["topic", "create", &topic, "-p", "1", "-c", config, "-c", BY_TIMESTAMPS]);
         cli.write(&["produce", &topic, "--json", "-k", "key"], &lines(&[(0, 100_000)]));
     }
+    cli.ok(&["topic", "create", "load-default", "-p", "1"]);
+    assert_eq!(cli.feed(&["produce", "load-default", "--json"], &lines(&[(0, 100_000)])).expect(0).err, "");
 }
 
 #[test]

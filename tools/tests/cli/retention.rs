@@ -107,6 +107,17 @@ fn a_script_needs_yes_for_a_change_that_deletes_records_or_an_unknown_number() {
 }
 
 #[test]
+fn counting_from_timestamps_alone_needs_yes_if_arrival_times_may_keep_records() {
+    let cli = with_old_records(Options::new());
+    cli.line("topic alter inherits -c retention.arrival.time.enable=false").expect(0);
+    cli.line("topic alter own -c retention.ms=1d --yes").expect(0);
+    for line in ["topic alter own -c retention", "config set --all-brokers log.retention"] {
+        let error = cli.line(&format!("{line}.arrival.time.enable=false")).expect(2).err;
+        assert!(error.contains("up to 2 of 4"), "{error}");
+    }
+}
+
+#[test]
 fn ending_a_hold_needs_yes_if_it_keeps_records() {
     let cli = with_old_records(Options::new());
     cli.line("topic alter own -c retention.hold.groups=billing,audit").expect(0);

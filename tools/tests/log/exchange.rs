@@ -12,7 +12,7 @@ use jackdaw_test_support::message_set::{GZIP, LOG_APPEND_TIME, LZ4, Message, SNA
 use jackdaw_test_support::requests::{
     commit, coordinator, create_topic_with, fetch_request, produce, producer_id, read_all, topic_id,
 };
-use jackdaw_test_support::{Broker, Cluster, DATA_LOSS, Options, transactions};
+use jackdaw_test_support::{Broker, Cluster, DATA_LOSS, Options, segments, transactions};
 use tempfile::TempDir;
 
 use crate::log::{Lines as _, broker_with, contents, dump, log, verify};
@@ -68,6 +68,17 @@ fn add_metadata_of(dir: &Path, topic: &str, partitions: u8, brokers: &[i32]) {
         let path = dir.join(format!("{topic}-{partition}/partition.metadata"));
         std::fs::write(path, format!("version: 0\ntopic_id: {TOPIC_ID}")).unwrap();
     }
+}
+
+#[test]
+fn an_import_keeps_the_arrival_times_of_segments() {
+    const ARRIVAL_MS: i64 = 1_700_000_000_000;
+    let (scratch, source, _) = without_metadata("aged");
+    segments::files(&source.join("aged-0")).iter().for_each(|file| segments::set_arrival_ms(file, ARRIVAL_MS));
+    let target = scratch.path().join("ours");
+    import(&source, &target, &[]).expect(0);
+    assert!(serve(&target).stop().success());
+    assert_eq!(segments::arrival_ms(&segments::files(&target.join("aged-0"))[0]), ARRIVAL_MS);
 }
 
 pub(super) fn string(text: &str) -> Vec<u8> {

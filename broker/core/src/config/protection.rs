@@ -1,6 +1,6 @@
 //! `deletion.protection.enable`: the requests that a protected topic rejects, from every principal.
 //!
-//! Each leader applies retention with its own defaults, so a change is compared on each registered broker. A broker's file, and
+//! Each leader applies retention with its own defaults, unless the others would keep the records, so a change is compared on each registered broker. A broker's file, and
 //! what a mirror copies from its source, are not requests, and are not checked.
 
 use super::alter::Settings;
@@ -13,11 +13,14 @@ use crate::metadata::image::{Image, TopicImage};
 type KeepsFewer = fn(&TopicConfig, &TopicConfig) -> bool;
 
 /// A limit that the cleanup policy does not use may change, because the policy cannot begin to use it.
-const RULES: [(&str, KeepsFewer); 10] = [
+const RULES: [(&str, KeepsFewer); 11] = [
     ("remote.storage.enable", |old, new| old.remote.enabled && !new.remote.enabled),
     ("cleanup.policy", |old, new| (new.delete && !old.delete) || (new.compact && !old.compact)),
     ("retention.ms", |old, new| new.delete && limit(new.retention_ms) < limit(old.retention_ms)),
     ("retention.bytes", |old, new| new.delete && limit(new.retention_bytes) < limit(old.retention_bytes)),
+    (table::RETENTION_FROM_ARRIVAL, |old, new| {
+        new.delete && new.retention_ms >= 0 && old.retention_from_arrival && !new.retention_from_arrival
+    }),
     ("delete.retention.ms", |old, new| new.compact && new.delete_retention_ms < old.delete_retention_ms),
     ("min.compaction.lag.ms", |old, new| new.compact && new.min_compaction_lag_ms < old.min_compaction_lag_ms),
     ("max.compaction.lag.ms", |old, new| new.compact && new.max_compaction_lag_ms < old.max_compaction_lag_ms),
@@ -110,6 +113,17 @@ pub fn check_defaults(image: &Image, node: &Config, broker: Option<i32>, after: 
 pub fn config_on(image: &Image, broker: i32, topic: &TopicImage) -> Option<TopicConfig> {
     let file = &image.brokers.get(&broker)?.registration.settings;
     Some(TopicConfig::read(&topic.configs, &layered(file, &image.cluster_configs, image.broker_configs.get(&broker))))
+}
+
+/// The same for a topic without configs of its own.
+pub fn defaults_on(image: &Image, broker: i32) -> Option<TopicConfig> {
+    let file = &image.brokers.get(&broker)?.registration.settings;
+    Some(TopicConfig::from_values(&layered(file, &image.cluster_configs, image.broker_configs.get(&broker))))
+}
+
+/// Whether the retention holds of a topic may keep fewer records with the second configs.
+pub(crate) fn shortens_hold(old: &TopicConfig, new: &TopicConfig) -> bool {
+    RULES.into_iter().any(|(key, keeps_fewer)| key.starts_with("retention.hold.") && keeps_fewer(old, new))
 }
 
 /// Each broker with its static settings; this node, until a broker has registered.

@@ -27,8 +27,8 @@ use super::definition::Def;
 
 pub use own::METRICS_LISTENER;
 pub(crate) use own::{
-    CHECK_COMPRESSED_RECORDS, DELETION_PROTECTION, RETENTION_HOLD_GROUPS, RETENTION_HOLD_MAX_BYTES,
-    RETENTION_HOLD_MAX_MS, WRITE_CACHING,
+    CHECK_COMPRESSED_RECORDS, DELETION_PROTECTION, RETENTION_FROM_ARRIVAL, RETENTION_HOLD_GROUPS,
+    RETENTION_HOLD_MAX_BYTES, RETENTION_HOLD_MAX_MS, WRITE_CACHING,
 };
 pub use synonyms::{Synonym, Unit};
 pub(crate) use synonyms::{broker_synonyms, group_synonym, topic_synonyms};

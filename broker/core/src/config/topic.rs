@@ -78,6 +78,8 @@ pub struct TopicConfig {
     pub remote: TopicRemote,
     /// -1: no bound.
     pub retention_bytes: i64,
+    /// `retention.arrival.time.enable`.
+    pub retention_from_arrival: bool,
     /// `retention.hold.groups`: dropped is only what these have consumed, within the two bounds that follow.
     pub retention_hold_groups: Vec<String>,
     pub retention_hold_max_bytes: u64,
@@ -173,6 +175,7 @@ impl TopicConfig {
             delete: self.delete,
             compact: self.compact,
             retention_ms: retention(self.retention_ms),
+            retention_from_arrival: self.retention_from_arrival,
             retention_bytes: retention(self.retention_bytes),
             file_delete_delay_ms: self.file_delete_delay_ms,
             delete_retention_ms: self.delete_retention_ms,
@@ -234,6 +237,7 @@ impl TopicConfig {
             preallocate: flag("preallocate"),
             remote,
             retention_bytes: long("retention.bytes"),
+            retention_from_arrival: flag(table::RETENTION_FROM_ARRIVAL),
             retention_hold_groups: hold_groups(get(table::RETENTION_HOLD_GROUPS).as_deref()),
             retention_hold_max_bytes: u64::try_from(long(table::RETENTION_HOLD_MAX_BYTES)).unwrap_or(0),
             retention_hold_max_ms: long(table::RETENTION_HOLD_MAX_MS),

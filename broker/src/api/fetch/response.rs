@@ -187,6 +187,7 @@ fn body_of(mut read: PartitionRead) -> PartitionBody {
     if read.has_pointers {
         extensions.push((fields::POINTERS.tag, std::mem::take(&mut read.records)));
     }
+    extensions.extend(read.arrival_ms.map(|arrival_ms| fields::ARRIVAL.encode(&arrival_ms)));
     PartitionBody {
         aborted: read.aborted.map(|txns| txns.iter().map(|txn| (txn.producer_id, txn.first_offset)).collect()),
         preferred_replica: read.preferred_replica,

@@ -7,9 +7,11 @@ use std::sync::Arc;
 use jackdaw_broker_core::TopicPartition;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::limits;
+use jackdaw_broker_core::retention::agreement::Objection;
 use jackdaw_storage::{Hold, Outlook};
 
 use super::remote_offsets::{self, add};
+use super::safeguards::Suspensions;
 use super::unread_loss::{Loss, Warned, losses};
 use crate::broker::Broker;
 use crate::coordinator::{CommittedOffset, CommittedOffsets};
@@ -33,12 +35,21 @@ pub(crate) struct Round<'a> {
     lines_left: usize,
     silent: usize,
     gauges: Gauges,
+    suspensions: Suspensions,
 }
 
 impl<'a> Round<'a> {
     pub(super) fn new(broker: &'a Arc<Broker>, warned: &'a mut Warned) -> Round<'a> {
         let now_ms = broker.clock.now_ms();
-        Round { broker, now_ms, warned, lines_left: limits::RETENTION_LINES, silent: 0, gauges: Gauges::default() }
+        Round {
+            broker,
+            now_ms,
+            warned,
+            lines_left: limits::RETENTION_LINES,
+            silent: 0,
+            gauges: Gauges::default(),
+            suspensions: Suspensions::default(),
+        }
     }
 
     pub(super) fn finish(self) -> Gauges {
@@ -48,8 +59,13 @@ impl<'a> Round<'a> {
                 "further unconsumed records lost to retention are reported only in the metrics"
             );
         }
+        self.suspensions.warn(self.broker);
         self.warned.end_round();
         self.gauges
+    }
+
+    pub(crate) fn note_suspended(&mut self, partition: &Partition, objection: Objection) {
+        self.suspensions.add(partition, objection);
     }
 
     pub(crate) fn note_held(&mut self, partition: &Partition, bytes: u64) {

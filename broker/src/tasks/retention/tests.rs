@@ -12,9 +12,12 @@ use super::*;
 use crate::http::metrics::text;
 use crate::testing::{self, TestBroker, batch, topic, until};
 
+/// These tests give records their age with timestamps.
+const BY_TIMESTAMPS: (&str, &str) = ("log.retention.arrival.time.enable", "false");
+
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_leader_deletes_expired_records_and_reports_what_a_group_loses() {
-    let test = TestBroker::start(&[("offsets.topic.num.partitions", "1")]).await;
+    let test = TestBroker::start(&[("offsets.topic.num.partitions", "1"), BY_TIMESTAMPS]).await;
     for name in ["led", "followed"] {
         test.create(name, 1, &[("retention.ms", "1000")]);
         test.append(name, &[1, 2]);
@@ -52,6 +55,7 @@ async fn retention_and_producer_expiry_continue_while_another_directory_hangs() 
         ("log.retention.check.interval.ms", "20"),
         ("producer.id.expiration.check.interval.ms", "20"),
         ("producer.id.expiration.ms", "1"),
+        BY_TIMESTAMPS,
     ])
     .await;
     test.create("stuck", 1, &[("retention.ms", "1000")]);
@@ -77,7 +81,7 @@ async fn retention_and_producer_expiry_continue_while_another_directory_hangs() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_directory_does_not_delay_the_retention_of_another_in_the_same_round() {
-    let (test, hang) = TestBroker::with_two_dirs(&[("log.dir.io.timeout.ms", "600000")]).await;
+    let (test, hang) = TestBroker::with_two_dirs(&[("log.dir.io.timeout.ms", "600000"), BY_TIMESTAMPS]).await;
     for name in ["slow", "fast"] {
         test.create(name, 1, &[("retention.ms", "1000")]);
         test.append(name, &[1]);
@@ -94,7 +98,7 @@ async fn slow_directory_does_not_delay_the_retention_of_another_in_the_same_roun
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_internal_topic_keeps_its_records_despite_a_stored_delete_policy() {
-    let test = TestBroker::start(&[]).await;
+    let test = TestBroker::start(&[BY_TIMESTAMPS]).await;
     let broker = test.broker().clone();
     let configs =
         [("cleanup.policy", "delete"), ("retention.ms", "1000")].map(|(key, it)| (key.to_owned(), it.to_owned()));

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use jackdaw_broker_core::metadata::tiered::Head;
 use jackdaw_protocol::records::{Batch, filler};
 use jackdaw_storage::discard::Reason;
-use jackdaw_storage::{AbortedTxn, AppendError, Log};
+use jackdaw_storage::{AbortedTxn, AppendError, Arrival, Log};
 use jackdaw_tiered::{PartitionId, View};
 
 use crate::broker::Broker;
@@ -71,7 +71,12 @@ impl Downloader<'_> {
             self.set(Download::Continued);
             return Ok(());
         }
-        let mut batches = read(remote, view, end.max(head.log_start), usize::MAX).await?;
+        let start_offset = end.max(head.log_start);
+        let mut batches = read(remote, view, start_offset, usize::MAX).await?;
+        let objects = remote.segments_page(View { start_offset, ..view }).await?;
+        let object =
+            batches.last().and_then(|last| objects.iter().find(|it| it.end_offset > last.header().last_offset()));
+        let arrival = object.or(objects.first()).map_or(Arrival::Unknown, |object| Arrival::At(object.written_ms));
         if batches.is_empty() {
             batches.push(filler_before(head.end, head.last_epoch));
         }
@@ -83,7 +88,9 @@ impl Downloader<'_> {
             if is_compacted {
                 log.raise_removal_offset(head.end)?;
             }
-            if partition.append_as_follower(self.epoch, &batches, self.broker.clock.now_ms())? >= head.end {
+            if partition.append_replicated(self.epoch, &batches, i64::MAX, arrival, self.broker.clock.now_ms())?
+                >= head.end
+            {
                 log.flush()?;
             }
             Ok(())

@@ -7,6 +7,7 @@
 mod oldest;
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -16,7 +17,8 @@ use jackdaw_broker_core::budget::LogThrottle;
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::controller::tiered::{Advance, Change};
 use jackdaw_broker_core::metadata::tiered::Head;
-use jackdaw_storage::{History, Hold, LocalSegment, Outlook, Span, StorageError};
+use jackdaw_broker_core::retention::Policy;
+use jackdaw_storage::{History, Hold, LocalSegment, Outlook, Retained, Span, StorageError};
 use uuid::Uuid;
 
 use super::bucket;
@@ -24,6 +26,7 @@ use crate::broker::Broker;
 use crate::coordinator::{CommittedOffset, CommittedOffsets};
 use crate::partition::Partition;
 use crate::tasks::retention::round::{Round, committed_offsets, hold, next_local_record};
+use crate::tasks::retention::safeguards;
 use crate::tasks::retention::unread_loss::{positions_in, skip_markers};
 use crate::tiering::heads;
 use crate::tiering::{self, Tiering};
@@ -255,7 +258,11 @@ async fn expire(
     let offsets_of = |partition: &Partition| {
         committed.get(&TopicPartition::new(partition.topic().clone(), partition.index())).map_or(&[][..], Vec::as_slice)
     };
+    let broker = round.broker;
+    let now_ms = round.now_ms;
+    let others = safeguards::other_brokers(broker, now_ms, found.iter().any(|it| it.outlook.is_due)).await;
     let (mut advances, mut expiring) = (Vec::new(), Vec::new());
+    let mut failures = Vec::new();
     for checked in found {
         let Checked { led: Led { partition, leader_epoch, state, .. }, history, outlook } = checked;
         // A slow store leaves time for an operator to raise the limits.
@@ -263,10 +270,27 @@ async fn expire(
             continue;
         }
         let hold = hold(&state.config, offsets_of(partition), history.log_start);
-        let (_, retained) = history.expiry(&state.config.shared_log(), round.now_ms, &hold);
+        let (_, mut retained) = history.expiry(&state.config.shared_log(), now_ms, &hold);
         round.note_held(partition, retained.held_bytes);
-        let offset = retained.dropped.last().map_or(history.log_start, |last| last.end_offset);
-        round.warn_ahead(partition, *outlook, offset, offsets_of(partition));
+        let end_of = |retained: &Retained| retained.dropped.last().map_or(history.log_start, |last| last.end_offset);
+        let expired_end = |policy: Policy, now_ms| {
+            Ok::<_, Infallible>(end_of(&history.expiry(&policy.log_config(), now_ms, &Hold::NONE).1))
+        };
+        let Ok(verdict) = others.judge(&state.config, end_of(&retained), now_ms, expired_end);
+        let offset = verdict.end;
+        retained.dropped.retain(|span| span.end_offset <= offset);
+        match verdict.objection {
+            Some(objection) => round.note_suspended(partition, objection),
+            None => round.warn_ahead(partition, *outlook, offset, offsets_of(partition)),
+        }
+        safeguards::note_check(broker, partition, now_ms);
+        let set_aside = || safeguards::set_aside(broker, partition, &state.config, offset, now_ms);
+        if offset > partition.log().local_start_offset()
+            && let Err(error) = partition.on_disk_thread(set_aside).await
+        {
+            failures.push((partition.clone(), error.to_string()));
+            continue;
+        }
         if offset > history.log_start || checked.has_stale_size() {
             let bytes = Some(checked.remote_bytes(offset));
             let change = Change::LogStart { offset, generation: state.head.generation, bytes };
@@ -276,7 +300,6 @@ async fn expire(
         }
     }
     let results = heads::propose(round.broker, &advances).await;
-    let mut failures = Vec::new();
     for ((partition, start_before, dropped), result) in expiring.into_iter().zip(results) {
         if let Err(error) = result {
             failures.push((partition.clone(), error.to_string()));

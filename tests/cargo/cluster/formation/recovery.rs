@@ -296,7 +296,10 @@ fn a_partition_that_a_recovery_forgot_has_its_records_when_it_is_added_again() {
 
 #[test]
 fn an_outdated_retention_deletes_nothing_until_the_recovery_is_confirmed() {
-    let mut cluster = ClusterOptions::nodes(1).set("log.retention.check.interval.ms", 10).start();
+    let mut cluster = ClusterOptions::nodes(1)
+        .set("log.retention.check.interval.ms", 10)
+        .set("log.retention.arrival.time.enable", false)
+        .start();
     cluster.create_topic("orders", 1, 1, &[]);
     let (quorum, outdated) = (cluster.data_dir(1).join("quorum"), tempfile::tempdir().unwrap());
     cluster.stop(1);

@@ -602,15 +602,15 @@ fn longer_log_that_its_own_retention_has_shortened_does_not_take_over() {
     let mut cluster = cluster_of(&[2, 3]);
     crash(&mut cluster, 3);
     stop(&mut cluster, 2);
-    cluster.configure(2, "log.retention.ms", 1);
     cluster.configure(2, "log.retention.check.interval.ms", 50);
     cluster.configure(2, "log.initial.task.delay.ms", 0);
     start(&mut cluster, 2);
+    requests::alter_topic(&mut cluster.client(2), "orders", &[("retention.ms", "1")]);
     let first_segment = cluster.data_dir(2).join("orders-0/00000000000000000000.log");
     cluster.wait_for("retention", |_| (!first_segment.exists()).then_some(()));
+    requests::alter_topic(&mut cluster.client(2), "orders", &[("retention.ms", "-1")]);
     produce_uncommitted(&cluster);
     stop(&mut cluster, 2);
-    cluster.configure(2, "log.retention.ms", -1);
     fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
     [2, 3].into_iter().for_each(|id| start(&mut cluster, id));
     end_wait(&cluster);

@@ -266,3 +266,24 @@ fn responses_shrink_to_fit_the_quota_of_the_source_and_grow_again() {
     mirror.wait_end(TOPIC, 0, 40);
     assert!(last.load(Ordering::SeqCst) > 2 * WINDOW_BYTES);
 }
+
+#[test]
+fn the_history_of_a_mirror_counts_from_its_timestamps_and_later_records_from_their_arrival() {
+    let source = options().start();
+    let old = Batch::of(["old"]).timestamp(1000);
+    requests::create_topic(&mut source.client(), TOPIC, 1);
+    requests::produce(&mut source.client(), TOPIC, 0, &old);
+    let mirror = options().set("log.retention.check.interval.ms", 10).start();
+    mirror.create_mirror(source.address(), TOPIC);
+    mirror.wait_end(TOPIC, 0, 1);
+    mirror.until("the mirror to catch up", || {
+        let topic = mirror.mirror_topic(TOPIC)?;
+        (topic.partitions.first()?.source_high_watermark == 1).then_some(())
+    });
+    requests::produce(&mut source.client(), TOPIC, 0, &old);
+    mirror.wait_end(TOPIC, 0, 2);
+
+    mirror.alter(&request("failover"));
+    mirror.wait_for_log("retention deleted segments");
+    assert_eq!(requests::list_offset(&mut mirror.client(), TOPIC, 0, -2), 1, "{DATA_LOSS}");
+}

@@ -206,7 +206,11 @@ fn a_backup_with_a_shorter_retention_deletes_nothing_until_it_is_confirmed() {
     assert!(live.stop().success());
     copy_dir(live.data_dir(), backup.path());
 
-    let mut copy = options(&bucket).set("remote.log.sweep.grace.ms", 10).data_dir(backup.path()).start();
+    let mut copy = options(&bucket)
+        .set("remote.log.sweep.grace.ms", 10)
+        .set("log.retention.arrival.time.enable", false)
+        .data_dir(backup.path())
+        .start();
     let log_start = |broker: &Broker| listed(&mut broker.client(), "orders", 0, EARLIEST).offset;
     for topic in ["first", "second"] {
         tiered_topic(&mut copy.client(), topic, 30);

@@ -135,7 +135,11 @@ fn the_retention_of_the_brokers_is_restored_and_not_that_of_a_dedicated_controll
     let dir = TempDir::new().unwrap();
     let output = restore(&bucket, dir.path(), &["--brokers", "1", "--yes"]).expect(0).out;
     assert!(output.lines().any(|line| line.split_whitespace().eq(["log.retention.ms", "-1", "(none)"])), "{output}");
-    let new = options(&bucket).set("remote.log.sweep.grace.ms", 20).data_dir(dir.path()).start();
+    let new = options(&bucket)
+        .set("remote.log.sweep.grace.ms", 20)
+        .set("log.retention.arrival.time.enable", false)
+        .data_dir(dir.path())
+        .start();
     wait_served(&mut new.client(), "orders");
     jackdaw(&new, &["cluster", "confirm-restore", "--yes"]);
     new.wait_for_log("deleted unused objects");
@@ -148,7 +152,11 @@ fn a_restored_cluster_deletes_nothing_until_the_restore_is_confirmed() {
     let bucket = Bucket::new();
     let [.., end] = four_objects(&bucket);
     let before = bucket.objects();
-    let (mut new, _dir) = restored(&bucket, options(&bucket).set("remote.log.sweep.grace.ms", 10), "orders");
+    let (mut new, _dir) = restored(
+        &bucket,
+        options(&bucket).set("remote.log.sweep.grace.ms", 10).set("log.retention.arrival.time.enable", false),
+        "orders",
+    );
     jackdaw(&new, &["topic", "alter", "orders", "--config", "retention.ms=1000", "--yes"]);
     assert!(new.stop().success());
     new.start_again();

@@ -4,7 +4,7 @@ use jackdaw_protocol::messages::{DescribeTieringRequest, FindCoordinatorRequest}
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::producer::{Producer, Protocol};
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
-use jackdaw_test_support::{Broker, Client, Options, requests, transactions};
+use jackdaw_test_support::{Broker, Client, Options, requests, segments, transactions};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 
 use super::support::*;
@@ -385,4 +385,44 @@ fn retention_downloads_no_page_that_it_has_not_reached() {
         assert_eq!(wait_log_start(&mut client, start), start, "[DATA_LOSS]");
         s3.heal();
     }
+}
+
+#[test]
+fn tiered_records_with_old_timestamps_expire_by_their_arrival_and_still_leave_the_disk() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().start();
+    let mut client = broker.client();
+    let configs = [TIERED[0], TIERED[1], ("local.retention.ms", "3600000")];
+    requests::create_topic_with(&mut client, "backfill", 1, &configs);
+    fill(&mut client, "backfill", 0, 0..30);
+    wait_local_start(&mut client, "backfill", 0, 30);
+    // The round that expires a later topic has also checked the first one.
+    requests::create_topic_with(&mut client, "t", 1, &[TIERED[0], TIERED[1], ("retention.ms", "1")]);
+    fill(&mut client, "t", 0, 0..5);
+    wait_log_start(&mut client, 5);
+    assert_history(&mut client, "backfill", 0, 0..30);
+}
+
+#[test]
+fn a_mistyped_retention_of_a_tiered_topic_sets_its_local_segments_aside() {
+    let bucket = Bucket::new();
+    let broker = bucket.broker().start();
+    let mut client = broker.client();
+    requests::create_topic_with(&mut client, "t", 1, &TIERED[..3]);
+    fill(&mut client, "t", 0, 0..30);
+    wait_tiered(&mut client, "t", 0, 15);
+    requests::alter_topic(&mut client, "t", &[("retention.ms", "7")]);
+    wait_log_start(&mut client, 30);
+    assert_eq!(segments::discarded_offsets(broker.data_dir(), "t"), Vec::from_iter(0..30));
+}
+
+#[test]
+fn a_leader_keeps_the_tiered_records_that_only_its_own_default_would_delete() {
+    let bucket = Bucket::new();
+    let cluster = bucket.cluster(2).set_of(1, "log.retention.ms", 1).start();
+    cluster.create_topic_on("t", &[1], &TIERED[..2]);
+    let mut client = cluster.client(1);
+    fill(&mut client, "t", 0, 0..30);
+    cluster.wait_for("the warning", |it| it.said(1).contains("retention is suspended").then_some(()));
+    assert_history(&mut client, "t", 0, 0..30);
 }

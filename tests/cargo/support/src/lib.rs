@@ -38,6 +38,7 @@ pub mod producer;
 pub mod registry;
 pub mod requests;
 pub mod scrape;
+pub mod segments;
 pub mod share_consumer;
 pub mod share_group;
 pub mod shared;

@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use jackdaw_client::{escape, human};
 
-use super::facts::{Facts, RETENTION_BYTES, RETENTION_MS};
+use super::facts::{Facts, NEAR_LIMIT, RETENTION_BYTES, RETENTION_MS};
 use super::finding::{Finding, Severity};
 use crate::groups::lag::PartitionLag;
 
-/// The share of a retention limit from which a lag is reported.
-const NEAR_LIMIT: f64 = 0.8;
 /// A consumer that has read everything may still be this far behind: by the marker of the last transaction.
 const MARKER_LAG: i64 = 1;
 /// Each pair of a group and a topic can have a finding. Those beyond these limits are only counted.
@@ -96,7 +94,11 @@ fn near_limit(facts: &Facts, group: &str, partitions: &[PartitionLag]) -> Option
         let records = it.log_end_offset?.checked_sub(it.log_start_offset?).filter(|records| *records > 0)?;
         Some(facts.bytes(topic, it.partition)? as f64 * it.lag? as f64 / records as f64)
     };
-    let by_time = near(RETENTION_MS, &|it| Some(it.lag_seconds? * 1000.0));
+    let has_arrived_recently = |it: &PartitionLag| {
+        let recent = facts.recent_offsets.get(&(topic.to_string(), it.partition));
+        recent.zip(it.current_offset).is_some_and(|(recent, offset)| *recent <= offset)
+    };
+    let by_time = near(RETENTION_MS, &|it| Some(it.lag_seconds.filter(|_| !has_arrived_recently(it))? * 1000.0));
     let (key, limit, most, partition) = by_time.or_else(|| near(RETENTION_BYTES, &unread_bytes))?;
     let in_words = |number: i64| match key {
         RETENTION_MS => human::duration(number),

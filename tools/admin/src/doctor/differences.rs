@@ -1,4 +1,5 @@
-//! Compares the brokers' clocks and retention defaults. A broker applies its own as soon as it leads, and all replicas follow.
+//! Compares the brokers' clocks and retention defaults. A broker applies its own as soon as it leads, unless the others would keep
+//! the records.
 
 use std::collections::BTreeMap;
 
@@ -17,9 +18,11 @@ const RETENTION_MS: &str = "log.retention.ms";
 const RETENTION_TIMES: [(&str, i64); 3] =
     [(RETENTION_MS, 1), ("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)];
 const CLEANUP_POLICY: &str = "log.cleanup.policy";
+const FROM_ARRIVAL: &str = "log.retention.arrival.time.enable";
 /// The defaults that decide which records a broker keeps.
-const DEFAULTS: [&str; 5] = [
+const DEFAULTS: [&str; 6] = [
     RETENTION_MS,
+    FROM_ARRIVAL,
     "log.retention.bytes",
     CLEANUP_POLICY,
     "log.cleaner.delete.retention.ms",
@@ -68,8 +71,7 @@ pub(super) fn clocks(facts: &Facts) -> Vec<Finding> {
         let finding = Finding::new(Severity::Warning, "clocks-differ", format!("the clock of broker {id} differs"))
             .with_evidence(format!("it is {} {direction} that of broker {median_id}", human::duration(skew_ms)))
             .with_consequence(
-                "While it leads, retention and the expiry of groups follow its clock. One that is ahead deletes records \
-                 early, on all replicas.",
+                "The expiry of groups and transactions follows its clock. While it leads, a clock that is behind delays retention.",
             )
             .with_fix("Synchronize the clocks of all nodes. On the broker's host, this command enables NTP.")
             .with_command("sudo timedatectl set-ntp true");
@@ -91,6 +93,7 @@ fn normalized(values: &Values, name: &str) -> Option<String> {
             policies.sort_unstable();
             return Some(policies.join(","));
         }
+        FROM_ARRIVAL => return Some(values.0.get(name)?.trim().to_ascii_lowercase()),
         RETENTION_MS => RETENTION_TIMES.iter().find_map(|(key, unit)| Some(values.number(key)?.saturating_mul(*unit))),
         _ => values.number(name),
     };
@@ -107,15 +110,18 @@ pub(super) fn retention_defaults(facts: &Facts) -> Vec<Finding> {
         }
         let rarest = brokers.values().min_by_key(|ids| ids.len()).filter(|_| brokers.len() > 1)?.first()?;
         let values = Vec::from_iter(brokers.iter().map(|(value, ids)| format!("{value} on broker {}", ids.join(", "))));
-        let finding =
-            Finding::new(Severity::Warning, "retention-defaults-differ", format!("{name} differs between brokers"))
-                .with_evidence(values.join("; "))
-                .with_consequence(
-                    "A topic without its own value gets that of its leader. So an election can delete records on all \
-                     replicas.",
-                )
-                .with_fix("Give all brokers the same value. This command shows where a broker's value comes from.")
-                .with_command(format!("jackdaw config get --broker {rarest} {}", pattern_of(name)));
+        let finding = Finding::new(
+            Severity::Warning,
+            "retention-defaults-differ",
+            format!("{name} differs between brokers"),
+        )
+        .with_evidence(values.join("; "))
+        .with_consequence(
+            "A topic without its own value gets that of its leader, so it keeps other records after an election. A \
+                     leader suspends a deletion that most other brokers would not make, and its disk may fill.",
+        )
+        .with_fix("Give all brokers the same value. This command shows where a broker's value comes from.")
+        .with_command(format!("jackdaw config get --broker {rarest} {}", pattern_of(name)));
         Some(finding)
     };
     DEFAULTS.into_iter().filter_map(finding).collect()

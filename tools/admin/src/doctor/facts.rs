@@ -25,10 +25,13 @@ pub(super) const RETENTION_MS: &str = "retention.ms";
 pub(super) const RETENTION_BYTES: &str = "retention.bytes";
 pub(super) const SEGMENT_BYTES: &str = "segment.bytes";
 const CLEANUP_POLICY: &str = "cleanup.policy";
+const FROM_ARRIVAL: &str = "retention.arrival.time.enable";
 const LOCAL_RETENTION_MS: &str = "local.retention.ms";
 const LOCAL_RETENTION_BYTES: &str = "local.retention.bytes";
 const TIERED: &str = "remote.storage.enable";
 const COPY_DISABLED: &str = "remote.log.copy.disable";
+/// The share of a retention limit from which a lag is reported.
+pub(super) const NEAR_LIMIT: f64 = 0.8;
 /// The value of a local limit that stands for the total one.
 const AS_TOTAL: i64 = -2;
 /// The topic configs that the checks read.
@@ -36,6 +39,7 @@ const CONFIGS: &[&str] = &[
     MIN_ISR,
     RETENTION_MS,
     RETENTION_BYTES,
+    FROM_ARRIVAL,
     SEGMENT_BYTES,
     CLEANUP_POLICY,
     LOCAL_RETENTION_MS,
@@ -106,6 +110,8 @@ pub(super) struct Facts {
     pub(super) budgets: BTreeMap<i32, Values>,
     /// The retention defaults, advertised listeners and replication throttles of each active broker, if there are several.
     pub(super) broker_configs: BTreeMap<i32, Values>,
+    /// For partitions in which a group lags far by timestamps, the first offset that is not near `retention.ms`, if there is one.
+    pub(super) recent_offsets: BTreeMap<Key, i64>,
     /// The sustained write rate of partitions, in bytes per second.
     pub(super) growth: BTreeMap<Key, f64>,
     pub(super) groups: Vec<GroupLag>,
@@ -256,6 +262,7 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     facts.groups = groups.groups;
     join_all(facts.groups.iter_mut().map(|group| refresh_if_overtaken(client, group))).await;
     facts.add_unknown(Source::Groups, groups.unknown);
+    facts.recent_offsets = recent_offsets(&survey, &facts).await;
 
     let clients = clients::misuse(&survey, &active).await;
     facts.misuse = clients.misuse;
@@ -317,6 +324,21 @@ async fn refresh_if_overtaken(client: &Client, group: &mut GroupLag) {
     for it in &mut group.offsets {
         it.current_offset = found.committed.get(&(it.topic.to_string(), it.partition)).copied();
     }
+}
+
+/// Records with old timestamps are not near their retention if they have arrived recently. After an error, only timestamps count.
+async fn recent_offsets(survey: &Survey<'_>, facts: &Facts) -> BTreeMap<Key, i64> {
+    let mut lookups = Lookups::new();
+    for it in facts.groups.iter().flat_map(|group| &group.offsets) {
+        let limit_ms =
+            facts.config(&it.topic, RETENTION_MS).filter(|ms| *ms > 0 && facts.is_set(&it.topic, FROM_ARRIVAL));
+        let Some(near_ms) = limit_ms.map(|ms| ms as f64 * NEAR_LIMIT) else { continue };
+        if it.lag_seconds.is_some_and(|seconds| seconds * 1000.0 >= near_ms) {
+            lookups.insert(((it.topic.to_string(), it.partition), facts.now_ms.saturating_sub(near_ms as i64).max(0)));
+        }
+    }
+    let found = offsets::list_retained(survey, &facts.topics, &lookups).await.found.into_iter();
+    found.filter(|(_, located)| located.offset >= 0).map(|((key, _), located)| (key, located.offset)).collect()
 }
 
 /// Estimates write rates from the offsets at two times and the mean size of a record, which any Kafka broker can report.

@@ -1,7 +1,8 @@
 //! Counts the records that are past a shorter retention, with requests that Apache Kafka supports too.
 //!
-//! The count by time is an upper bound: it counts offsets, and retention deletes only whole segments. The count by size is an
-//! estimate from the average size of a record, because no request maps a size to an offset.
+//! The count by time is an upper bound: it counts offsets, and retention deletes only whole segments. It also ignores arrival
+//! times, because one new record renews that of a whole segment, whose old records are deleted only a little later. The count by size
+//! is an estimate from the average size of a record, because no request maps a size to an offset.
 //! No request shows what compaction or the end of tiering deletes, so that count is unknown unless a partition is empty.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,12 +19,14 @@ use crate::{disks, settings, tiering};
 
 const POLICY: &str = "cleanup.policy";
 const TIERED: &str = "remote.storage.enable";
-const LIMITS: [&str; 3] = [POLICY, "retention.ms", "retention.bytes"];
+const FROM_ARRIVAL: &str = "retention.arrival.time.enable";
+const LIMITS: [&str; 4] = [POLICY, FROM_ARRIVAL, "retention.ms", "retention.bytes"];
 const HOLD_GROUPS: &str = "retention.hold.groups";
 const HOLD: [&str; 3] = [HOLD_GROUPS, "retention.hold.max.ms", "retention.hold.max.bytes"];
 const COMPACTION: [&str; 3] = ["delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms"];
-const BROKER_KEYS: [&str; 8] = [
+const BROKER_KEYS: [&str; 9] = [
     "log.cleanup.policy",
+    "log.retention.arrival.time.enable",
     "log.retention.ms",
     "log.retention.minutes",
     "log.retention.hours",
@@ -116,8 +119,9 @@ async fn try_count(client: &Client, scope: Scope<'_>, changes: &[Change<'_>]) ->
             let before = Configs { topic: own, broker, scope, changes: &[] };
             let after = Configs { changes, ..before };
             uncounted.extend(deletes_uncounted(before, after).then(|| (name.clone(), index)));
-            // A hold may have kept any of the records that are past the retention.
-            let old = if shortens_hold(before, after) { Some(UNLIMITED) } else { before.limits() };
+            // A hold or a recent arrival may have kept any of the records that are past the retention.
+            let releases_records = shortens_hold(before, after) || keeps_less(FROM_ARRIVAL, before, after);
+            let old = if releases_records { Some(UNLIMITED) } else { before.limits() };
             match old.zip(after.limits()) {
                 Some((old, new)) if new.ms < old.ms || new.bytes < old.bytes => shortened.push(Shortened {
                     key: (name.clone(), index),

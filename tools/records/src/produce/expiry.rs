@@ -1,4 +1,5 @@
-//! Finds the records that a topic's retention would delete at its next check.
+//! Finds the records that a topic's retention would delete at its next check. That happens only in Apache Kafka, and in a topic
+//! with `retention.arrival.time.enable=false`.
 //!
 //! Retention deletes a segment when its newest record has expired. So most topics have some expired records, and a copy
 //! between equal topics must accept them. An expired record is lost at once only if no unexpired one shares its segment: if
@@ -26,13 +27,16 @@ pub(super) struct Retention {
 impl Retention {
     /// `None` if the timestamps of producers do not limit the life of records.
     pub(super) async fn read(client: &Client, topic: &str) -> Result<Option<Retention>, ClientError> {
-        const KEYS: [&str; 4] = ["cleanup.policy", "message.timestamp.type", "retention.ms", "segment.ms"];
+        const KEYS: [&str; 5] =
+            ["cleanup.policy", "message.timestamp.type", "retention.arrival.time.enable", "retention.ms", "segment.ms"];
         let configs = client.topic_configs(topic, Some(&KEYS)).await?;
-        let [policy, timestamp_type, ms, segment_ms] = KEYS.map(|key| {
+        let [policy, timestamp_type, from_arrival, ms, segment_ms] = KEYS.map(|key| {
             let config = configs.iter().find(|config| config.name.as_str() == key);
             config.and_then(|config| config.value.as_deref()).unwrap_or_default()
         });
-        let applies = policy.contains("delete") && timestamp_type != "LogAppendTime";
+        let applies = policy.contains("delete")
+            && timestamp_type != "LogAppendTime"
+            && !from_arrival.eq_ignore_ascii_case("true");
         let ms = ms.parse().ok().filter(|ms| applies && *ms >= 0);
         Ok(ms.map(|ms| Retention { ms, segment_ms: segment_ms.parse().unwrap_or(0) }))
     }

@@ -114,6 +114,8 @@ const OWN: &[&str] = &[
     "remote.backup.enable",
     "remote.backup.interval.ms",
     "remote.upload.max.age.ms",
+    "log.retention.arrival.time.enable",
+    "retention.arrival.time.enable",
     "retention.hold.groups",
     "retention.hold.max.bytes",
     "retention.hold.max.ms",

@@ -12,6 +12,9 @@ pub(crate) const DELETION_PROTECTION: &str = "deletion.protection.enable";
 /// The topic setting that trades the durability of acks=all for speed.
 pub(crate) const WRITE_CACHING: &str = "write.caching";
 
+/// The topic setting that makes retention by time count from the arrival of records too.
+pub(crate) const RETENTION_FROM_ARRIVAL: &str = "retention.arrival.time.enable";
+
 /// The topic setting that names the groups whose progress keeps segments.
 pub(crate) const RETENTION_HOLD_GROUPS: &str = "retention.hold.groups";
 
@@ -79,6 +82,17 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
          lose acknowledged records.",
     ),
     row(
+        RETENTION_FROM_ARRIVAL,
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Jackdaw only. true: retention.ms counts from the later of a record's timestamp and its arrival at the leader, \
+         and segment.ms also applies to arrival times. false: only timestamps count, as in Kafka, so records with old \
+         timestamps may be deleted at the next retention check.",
+    ),
+    row(
         RETENTION_HOLD_GROUPS,
         List,
         Some(""),
@@ -106,7 +120,7 @@ pub(super) const TOPIC_DEFS: &[Def] = &[
         Check::Range(0, MAX_LONG),
         Medium,
         ClusterWide,
-        "Jackdaw only. The maximum time past retention.ms, or past its last write if that is later, that a segment is kept \
+        "Jackdaw only. The maximum time past retention.ms, or past its arrival if that is later, that a segment is kept \
          for retention.hold.groups. If retention.ms is -1, only retention.hold.max.bytes limits the hold.",
     ),
 ];
@@ -215,6 +229,15 @@ pub(super) const BROKER_DEFS: &[Def] = &[
         ClusterWide,
         "Jackdaw only. With unclean.leader.election.enable, how long a partition waits for the logs of absent replicas once \
          one replica could lead. The replica with the best log then leads.",
+    ),
+    row(
+        "log.retention.arrival.time.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ClusterWide,
+        "Jackdaw only. The default of the topic setting retention.arrival.time.enable.",
     ),
     row(
         "log.write.caching",

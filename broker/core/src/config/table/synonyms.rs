@@ -1,6 +1,6 @@
 //! Which broker settings give a topic, group or broker setting its default, the strongest first.
 
-use super::own::WRITE_CACHING;
+use super::own::{RETENTION_FROM_ARRIVAL, WRITE_CACHING};
 
 /// How a value of the broker setting becomes a value of the topic setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +74,7 @@ const TOPIC: &[(&str, &[Synonym])] = &[
     ("remote.backup.enable", &[same("log.remote.backup.enable")]),
     ("remote.backup.interval.ms", &[same("log.remote.backup.interval.ms")]),
     ("remote.upload.max.age.ms", &[same("log.remote.upload.max.age.ms")]),
+    (RETENTION_FROM_ARRIVAL, &[same("log.retention.arrival.time.enable")]),
     ("retention.bytes", &[same("log.retention.bytes")]),
     ("retention.ms", &[same("log.retention.ms"), minutes("log.retention.minutes"), hours("log.retention.hours")]),
     ("segment.bytes", &[same("log.segment.bytes")]),

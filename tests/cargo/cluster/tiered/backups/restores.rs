@@ -2,8 +2,9 @@
 
 use std::process::Command;
 
+use jackdaw_test_support::batch::now_ms;
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::commands;
+use jackdaw_test_support::{commands, segments};
 use tempfile::TempDir;
 
 use super::*;
@@ -161,4 +162,22 @@ fn a_deleted_backup_aborts_no_transaction_that_is_still_open() {
     wait_served(&mut broker.client(), TABLE);
     table.end(&mut broker.client(), 7, true);
     table.check(&mut broker.client());
+}
+
+#[test]
+fn a_restore_keeps_the_arrival_time_of_the_records() {
+    let bucket = Bucket::new();
+    let mut old = options(&bucket).start();
+    requests::create_topic(&mut old.client(), "orders", 1);
+    fill(&mut old.client(), "orders", 0, 0..5);
+    assert!(old.stop().success());
+    let arrival_ms = now_ms() - 86_400_000;
+    segments::set_arrival_ms(&segments::files(&old.data_dir().join("orders-0"))[0], arrival_ms);
+    old.start_again();
+    requests::alter_topic(&mut old.client(), "orders", &[(ENABLE, "true")]);
+    wait_backed_up(&bucket, &mut old.client(), "orders");
+    old.kill();
+    let (new, _dir) = restored(&bucket, options(&bucket), "orders");
+    assert_history(&mut new.client(), "orders", 0, 0..5);
+    assert_eq!(segments::arrival_ms(&segments::files(&new.data_dir().join("orders-0"))[0]), arrival_ms);
 }

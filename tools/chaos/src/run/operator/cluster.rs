@@ -32,6 +32,7 @@ group.share.min.record.lock.duration.ms=2000
 group.share.record.lock.duration.ms=5000
 group.share.redelivery.backoff.ms=0
 log.retention.check.interval.ms=200
+log.retention.arrival.time.enable=false
 log.cleaner.backoff.ms=200
 log.segment.delete.delay.ms=0
 log.remote.backup.interval.ms=200

@@ -312,7 +312,7 @@ impl Updater {
             base_offset,
             end_offset: excerpt.end_offset,
             bytes: excerpt.size,
-            written_ms: self.shared.broker.clock.now_ms(),
+            written_ms: excerpt.arrival_ms,
             aborted: std::mem::take(&mut excerpt.aborted),
             // A download replays the batches.
             state: EndState::default(),
