@@ -1,5 +1,6 @@
 //! JoinGroup: how a member comes in, comes back, or takes over its own place.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -9,7 +10,7 @@ use super::member::Member;
 use super::{ClassicGroup, State, cancel_timer, check_size, member_id_prefix, set_timer};
 use crate::group::{
     Answer, GroupError, JoinRefused, Joined, MemberId, NEW_MEMBER_JOIN_TIMEOUT_MS, NO_MEMBER_ID, Step, TimerKind,
-    Token, limits,
+    Token, limits, subscription,
 };
 
 /// A JoinGroup request.
@@ -198,9 +199,10 @@ impl ClassicGroup {
     }
 
     /// KIP-345: a static member that lost its id (it restarted) takes its old place under a new one. Whoever still uses
-    /// the old id is fenced.
+    /// the old id is fenced. The group rebalances if the member's assignment does not fit its new protocols or topics.
     fn take_over(&mut self, old_id: MemberId, new_id: MemberId, join: Join, step: &mut Step) {
         let old_leader = self.leader_or_none();
+        let old_topics = self.topics_of(&old_id);
         self.replace(&old_id, &new_id, step);
         let token = join.token;
         let can_skip = join.can_skip_assignment;
@@ -210,13 +212,25 @@ impl ClassicGroup {
             let session_ms = if member.is_new { NEW_MEMBER_JOIN_TIMEOUT_MS } else { member.session_ms() };
             set_timer(step, &self.id, TimerKind::Session(new_id.clone()), session_ms);
         }
+        let has_same_topics = self.topics_of(&new_id) == old_topics;
         match self.state {
-            State::Stable { .. } if self.select_protocol() == self.protocol && self.fits_record(step) => {
+            State::Stable { .. }
+                if has_same_topics && self.select_protocol() == self.protocol && self.fits_record(step) =>
+            {
                 self.answer_take_over(token, &new_id, can_skip, old_leader, step);
             }
             State::Stable { .. } | State::CompletingRebalance { .. } => self.prepare_rebalance(step),
             State::PreparingRebalance { .. } | State::Empty => self.complete_if_all_joined(step),
         }
+    }
+
+    /// The topics that a member subscribes to; `None` unless its metadata is a consumer's subscription. The rest of that metadata,
+    /// such as the owned partitions, changes with every restart.
+    fn topics_of(&self, member_id: &str) -> Option<BTreeSet<String>> {
+        let protocol = self.protocol.as_deref().filter(|_| self.uses_consumer_protocol())?;
+        let mut topics = BTreeSet::new();
+        subscription::add_topics(&self.members.get(member_id)?.metadata(protocol), &mut topics)?;
+        Some(topics)
     }
 
     /// If not, the next SyncGroup will say so.

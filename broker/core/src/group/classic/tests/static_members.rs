@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::driver::{Driver, REBALANCE_MS, SESSION_MS, join, static_join};
+use super::driver::{Driver, REBALANCE_MS, SESSION_MS, join, static_join, subscription};
 use crate::group::classic::{Committer, Join, Leaving, StateName, Sync};
 use crate::group::{GroupError, Joined};
 
@@ -227,4 +227,41 @@ fn a_rebalance_that_only_absent_members_can_end_looks_for_them_after_a_pause() {
         step.effects.timers.last().and_then(|timer| timer.after_ms)
     });
     assert_eq!(pause_ms, Some(1_000));
+}
+
+/// The join of the static member `a` after a restart.
+fn restart_with(metadata: Bytes) -> Join {
+    Join { protocols: vec![("range".into(), metadata)], ..static_join("", "a") }
+}
+
+/// KAFKA-12759.
+#[test]
+fn a_static_member_that_restarts_with_other_topics_starts_a_rebalance() {
+    for topics in [&["t", "added"][..], &["other"], &[]] {
+        let (mut driver, _, other) = stable();
+        let token = driver.join(restart_with(subscription(topics)));
+        assert_eq!(driver.heartbeat(&other.member_id, 1), Err(GroupError::RebalanceInProgress));
+        let rejoined = driver.join(join(&other.member_id));
+        let responses = [driver.joined(token), driver.joined(rejoined)];
+        assert_eq!(responses[0].generation, 2);
+        let mut seen_by_leader = responses.iter().flat_map(|joined| &joined.members);
+        assert!(seen_by_leader.any(|member| member.instance_id.is_some() && member.metadata == subscription(topics)));
+    }
+}
+
+#[test]
+fn the_order_of_topics_and_other_metadata_cause_no_rebalance() {
+    let with_user_data = [&subscription(&["t", "u"])[..], b"more"].concat().into();
+    let cases =
+        [("consumer", subscription(&["u", "t"])), ("consumer", with_user_data), ("connect", subscription(&["v"]))];
+    for (protocol_type, metadata) in cases {
+        let mut driver = Driver::new();
+        let token =
+            driver.join(Join { protocol_type: protocol_type.into(), ..restart_with(subscription(&["t", "u"])) });
+        driver.end_initial_delay();
+        let first = driver.joined(token);
+        driver.sync_all(&[first]);
+        let token = driver.join(Join { protocol_type: protocol_type.into(), ..restart_with(metadata) });
+        assert_eq!((driver.joined(token).generation, driver.state()), (1, StateName::Stable));
+    }
 }
