@@ -99,7 +99,8 @@ impl<'a> MirrorLeader<'a> {
             let has_marker = batches.iter().any(|batch| batch.header().is_control());
             self.partition.sync_and_publish(end, bytes, if has_marker { UNKNOWN_BYTES } else { bytes });
         }
-        drop(lock);
+        // The caller may append again at once, and must not starve a change of the mode.
+        MutexGuard::unlock_fair(lock);
         self.partition.mirror().notify();
         if log.needs_tending() {
             tend(&location);

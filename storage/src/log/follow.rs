@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{Batch, filler};
+use parking_lot::MutexGuard;
 
 use super::{Append, AppendOptions, Arrival, Buffering, Log, Writer};
 use crate::discard::Reason;
@@ -94,7 +95,8 @@ impl Log {
         let options = AppendOptions { buffering, ..AppendOptions::default() };
         let written = self.append_locked(&mut writer, appends, options, arrival, now_ms, report);
         let unsynced = writer.has_many_unsynced();
-        drop(writer);
+        // A mirror appends a large response in consecutive calls, and the waiters for the lock must get it between them.
+        MutexGuard::unlock_fair(writer);
         written.map_err(|(_, error)| AppendError::Storage(error))?;
         rejection.map_or(Ok(()), Err)?;
         if unsynced {
