@@ -2,6 +2,7 @@
 //!
 //! - `retention`, `cleaner`, `sketches`, `producer_expiry`: log retention, compaction, key sketches, producer id
 //!   expiration.
+//! - `offset_expiry`: removes the old committed offsets that have no unread records.
 //! - `discarded`: removes the records that logs have set aside. `checkpointer`: flushes logs in the background.
 //! - `disk_round`: keeps a log directory that hangs from stopping these tasks for the others.
 //! - `housekeeping`: the coarse clock, idle connections, full disks and checkpoints.
@@ -23,6 +24,7 @@ pub(crate) mod hot_keys;
 pub(crate) mod housekeeping;
 pub(crate) mod key_refresh;
 pub(crate) mod leader_balance;
+pub(crate) mod offset_expiry;
 pub(crate) mod producer_expiry;
 pub(crate) mod retention;
 pub(crate) mod sketches;

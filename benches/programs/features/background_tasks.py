@@ -69,5 +69,6 @@ STEPS = [
     rounds("log-cleaner", CLEANER),
     removal("log-cleaner", CLEANER, {"cleanup.policy": "compact", "segment.ms": str(10**9)}),
     rounds("producer-expiry", ["producer.id.expiration.check.interval.ms=1000"]),
+    rounds("offset-expiry", ["offsets.retention.check.interval.ms=1000"]),
     rounds("leader-balance", ["leader.imbalance.check.interval.seconds=1"]),
 ]

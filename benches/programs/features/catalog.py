@@ -25,6 +25,7 @@ REASONS = {
     "it runs only if a leader change coincides with a write to the disk, which no client can arrange": [
         "task role-retries"
     ],
+    "it has work only near a limit on groups, which no data set reaches": ["task offset-eviction"],
     "the same program as `serve`": ["command kafka-server-start"],
     "it serves requests, so its cost is part of their rows": [
         *("task listener", "task metrics-listener", "task schema-listener", "task flusher"),

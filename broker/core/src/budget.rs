@@ -249,6 +249,13 @@ impl Budget {
         self.usage().stored > self.capacities().stored / 4 * 3
     }
 
+    /// The percentage of the stored part that would be in use with `extra` more bytes.
+    pub fn stored_percent(&self, extra: usize) -> usize {
+        // Share state is claimed before a share coordinator records it.
+        let used = self.usage().stored.max(self.shares[Part::Stored as usize].claimed());
+        (used + extra) / (self.capacities().stored / 100).max(1)
+    }
+
     /// Whether so little is stored that `needed` more bytes fit into the share of any group.
     pub(crate) fn fits_any_group(&self, needed: usize) -> bool {
         self.stored.load(Relaxed) + needed <= self.limit.load(Relaxed) / 4

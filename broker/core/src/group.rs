@@ -8,8 +8,9 @@
 //! 1. [`effects`]: what a step of the machine asks for (records, replies, timers);
 //! 2. [`classic`]: one group of the classic protocol, with its state diagram;
 //!    `modern`: what consumer, share and Streams groups have in common; [`consumer`]: a group of KIP-848;
-//! 3. [`offsets`]: committed offsets of one group and when they expire;
+//! 3. [`offsets`]: committed offsets of one group;
 //! 4. [`shard`]: the groups of one `__consumer_offsets` partition; the only door for callers;
+//!    `shard/expiry.rs`: when offsets expire;
 //! 5. [`records`]: the bytes of `__consumer_offsets`, which are Kafka's.
 
 pub mod assignors;

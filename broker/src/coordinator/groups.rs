@@ -1,5 +1,7 @@
 //! Consumer groups: the verbs of [`group::Shard`](jackdaw_broker_core::group::shard::Shard) over the partitions of `__consumer_offsets`.
 
+mod eviction;
+mod expiry;
 mod holders;
 mod machine;
 mod modern;

@@ -76,6 +76,6 @@ impl Full {
 }
 
 /// Clients choose these names, which can have 32 KB.
-fn shortened(name: &str) -> &str {
+pub(super) fn shortened(name: &str) -> &str {
     &name[..name.floor_char_boundary(256)]
 }

@@ -36,8 +36,8 @@ use crate::partition::{AppendMutex, Partition};
 use crate::spawn;
 use background::Background;
 
-/// The number of keys that the expiry scan checks before it releases the shard's lock.
-const EXPIRY_BATCH: usize = 256;
+/// The number of keys that a scan checks before it releases the shard's lock.
+pub(super) const SCAN_BATCH: usize = 256;
 /// The interval between attempts to reload a shard after a failed write. It is also the first backoff after a failed load.
 const RESUME_EVERY_MS: u64 = 1000;
 /// The deadline of a shard that has no timer.
@@ -213,19 +213,45 @@ impl<M: Machine> Shards<M> {
     /// Removes the expired keys of all shards.
     pub(crate) async fn expire(&self) {
         for cell in self.all() {
-            let mut after = None;
             // A shard whose lock is held by a slow append is skipped until the next scan.
-            while cell.inner.lock_unless_stalled().is_some() {
-                let mut next = None;
-                self.housekeeping(&cell, |machine, step| next = machine.expire(after.take(), EXPIRY_BATCH, step));
-                if next.is_none() {
-                    break;
-                }
-                after = next;
-                // Yield with the lock released, so that requests for this shard can run before the next batch of keys.
-                tokio::task::yield_now().await;
+            let _ = self.scan(&cell, |machine, after, step| machine.expire(after, SCAN_BATCH, step)).await;
+        }
+    }
+
+    /// Visits the keys of a shard in batches. `visit` gets the last key of the previous batch, and returns that of its own, or
+    /// `None` at the end. Fails as [`Shards::background_step`] does.
+    pub(super) async fn scan(
+        &self,
+        cell: &Arc<Cell<M>>,
+        mut visit: impl FnMut(&mut M, Option<Arc<str>>, &mut M::Step<'_>) -> Option<Arc<str>>,
+    ) -> Result<(), Unserved> {
+        let mut after = None;
+        loop {
+            after = self.background_step(cell, |machine, step| visit(machine, after, step)).await?;
+            if after.is_none() {
+                return Ok(());
             }
         }
+    }
+
+    /// Runs one of many consecutive operations of a background task, and then lets waiting requests run. Fails with
+    /// [`Unserved::Loading`] if the shard is loading, or if a slow append holds its lock.
+    pub(super) async fn background_step<T>(
+        &self,
+        cell: &Arc<Cell<M>>,
+        operation: impl FnOnce(&mut M, &mut M::Step<'_>) -> T,
+    ) -> Result<T, Unserved> {
+        let result = {
+            let mut inner = cell.inner.lock_unless_stalled().ok_or(Unserved::Loading)?;
+            inner.check_ready()?;
+            let result = self.take_step(cell, &mut inner, "", operation);
+            self.publish_due(cell, &inner);
+            // After an ordinary unlock, this task would take the lock again before a waiting thread has woken up.
+            MutexGuard::unlock_fair(inner);
+            result
+        };
+        tokio::task::yield_now().await;
+        result
     }
 
     fn fire(&self, cell: &Arc<Cell<M>>, now_ms: u64) {
@@ -423,11 +449,8 @@ impl<M: Machine> Cell<M> {
     /// Locks the shard for a request. Fails unless the shard is loaded and running.
     pub(crate) fn ready(&self) -> Result<MutexGuard<'_, Inner<M>>, Unserved> {
         let inner = self.lock_for_request()?;
-        match inner.status {
-            Status::Ready => Ok(inner),
-            Status::Loading => Err(Unserved::Loading),
-            Status::Corrupt | Status::Failed | Status::Stopped => Err(Unserved::NotHere),
-        }
+        inner.check_ready()?;
+        Ok(inner)
     }
 
     /// Whether the shard is ready and satisfies `condition`. Returns `None` if a slow append holds the lock, so that the caller
@@ -508,6 +531,14 @@ impl<M: Machine> Cell<M> {
 }
 
 impl<M: Machine> Inner<M> {
+    fn check_ready(&self) -> Result<(), Unserved> {
+        match self.status {
+            Status::Ready => Ok(()),
+            Status::Loading => Err(Unserved::Loading),
+            Status::Corrupt | Status::Failed | Status::Stopped => Err(Unserved::NotHere),
+        }
+    }
+
     /// Discards the shard's state. Dropping `per_shard` fails the requests that wait in it.
     fn stop(&mut self) {
         self.status = Status::Stopped;

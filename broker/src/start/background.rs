@@ -10,7 +10,8 @@ use crate::broker::Broker;
 use crate::control_plane::{log_reports, write_times};
 use crate::spawn::OnFailure::{Restart, ShutDown, StayStopped};
 use crate::tasks::{
-    checkpointer, discarded, heap, hot_keys, housekeeping, leader_balance, producer_expiry, sketches, state_change_log,
+    checkpointer, discarded, heap, hot_keys, housekeeping, leader_balance, offset_expiry, producer_expiry, sketches,
+    state_change_log,
 };
 use crate::tiering::Tiering;
 use crate::tiering::tasks::{bucket, upload};
@@ -26,6 +27,8 @@ pub(super) fn start(broker: &Arc<Broker>) -> Vec<JoinHandle<()>> {
         broker.supervise("state-change-log", Restart, state_change_log::run),
         broker.supervise("certificates", Restart, |it| it.tls.clone().watch(it.config.clone(), it.clock.clone())),
         broker.supervise("group-coordinator", Restart, |it| it.groups.clone().run_timers()),
+        broker.supervise("offset-expiry", Restart, offset_expiry::run),
+        broker.supervise("offset-eviction", Restart, |it| it.groups.clone().run_eviction()),
         broker.supervise("share-coordinator", Restart, |it| it.share_states.clone().run()),
         broker.supervise("transaction-coordinator", Restart, |it| it.transactions.clone().run_timers()),
         // It owns the queue of decided transactions, which would block their consumers until another broker coordinates them.

@@ -1,5 +1,6 @@
 //! Groups whose coordinator dies.
 
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::join_group_request::JoinGroupRequestProtocol;
 use jackdaw_test_support::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use jackdaw_test_support::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -7,7 +8,7 @@ use jackdaw_test_support::messages::{
     ConsumerGroupHeartbeatRequest, DescribeGroupsRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest,
     JoinGroupRequest, LeaveGroupRequest, OffsetCommitRequest, OffsetFetchRequest, SyncGroupRequest,
 };
-use jackdaw_test_support::requests::{text, topic};
+use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::{Cluster, ClusterOptions};
 
 const GROUP: &str = "readers";
@@ -283,4 +284,47 @@ fn a_commit_that_waits_for_replicas_hides_nothing_that_was_committed_before_it()
     cluster.resume(frozen);
     // It was written, and counts as soon as all have it.
     cluster.wait_for("the later commit", |cluster| (committed(cluster) == 8).then_some(()));
+}
+
+/// Commits an offset of `name` whose retention has passed at once.
+fn commit_overdue(cluster: &Cluster, name: &str, offset: i64) {
+    let mut request = commit_request("", -1, offset).with_retention_time_ms(0);
+    request.topics[0].name = topic(name);
+    let response = call(cluster, 4, &request, |response| response.topics[0].partitions[0].error_code);
+    assert_eq!(response.topics[0].partitions[0].error_code, 0);
+}
+
+fn has_offset(cluster: &Cluster, name: &str) -> bool {
+    let response = call(cluster, 5, &fetch(), |response| response.error_code);
+    response.topics.iter().any(|it| it.name == topic(name))
+}
+
+/// Returns after a check for expired offsets that began later than this call.
+fn await_expiry_check(cluster: &Cluster) {
+    for _ in 0..2 {
+        commit_overdue(cluster, "empty", 0);
+        cluster.wait_for("the offset without unread records to expire", |it| (!has_offset(it, "empty")).then_some(()));
+    }
+}
+
+#[test]
+fn an_old_offset_is_kept_while_another_broker_has_its_record_or_is_down() {
+    let mut cluster = ClusterOptions::nodes(3).set("offsets.retention.check.interval.ms", 50).start();
+    let coordinator = cluster.wait_for("a coordinator", find);
+    let leader = cluster.ids().into_iter().find(|id| *id != coordinator).unwrap();
+    cluster.create_topic_on("empty", &[coordinator], &[]);
+    cluster.create_topic_on("read", &[leader], &[]);
+    requests::produce(&mut cluster.client(leader), "read", 0, &Batch::of(["unread"]));
+    commit_overdue(&cluster, "read", 0);
+    await_expiry_check(&cluster);
+    assert!(has_offset(&cluster, "read"));
+
+    cluster.stop(leader);
+    await_expiry_check(&cluster);
+    commit_overdue(&cluster, "read", 1);
+    await_expiry_check(&cluster);
+    assert!(has_offset(&cluster, "read"), "the log's offsets are unknown");
+
+    cluster.start_node(leader);
+    cluster.wait_for("the offset at the log end to expire", |it| (!has_offset(it, "read")).then_some(()));
 }

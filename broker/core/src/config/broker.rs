@@ -140,6 +140,7 @@ pub struct Config {
     pub offsets_commit_timeout_ms: u64,
     pub offsets_retention_check_interval_ms: u64,
     pub offsets_retention_minutes: i32,
+    pub offsets_retention_unread_enable: bool,
     pub offsets_topic_compression_codec: i32,
     pub offsets_topic_num_partitions: i32,
     /// What was asked for; a topic made on its own gets no more replicas than there are live brokers.
@@ -289,6 +290,7 @@ impl Config {
             offsets_commit_timeout_ms: ms("offsets.commit.timeout.ms"),
             offsets_retention_check_interval_ms: ms("offsets.retention.check.interval.ms"),
             offsets_retention_minutes: v.int("offsets.retention.minutes"),
+            offsets_retention_unread_enable: v.flag("offsets.retention.unread.enable"),
             offsets_topic_compression_codec: v.int("offsets.topic.compression.codec"),
             offsets_topic_num_partitions: v.int("offsets.topic.num.partitions"),
             offsets_topic_replication_factor: factor("offsets.topic.replication.factor"),

@@ -131,6 +131,12 @@ impl TopicConfig {
         Self::read(overrides, &broker.values)
     }
 
+    /// Whether the topic's `retention.hold.groups` names `group`. It is much cheaper than [`TopicConfig::resolve`].
+    pub(crate) fn holds_for(group: &str, overrides: &BTreeMap<String, String>) -> bool {
+        let names = overrides.get(table::RETENTION_HOLD_GROUPS);
+        !group.is_empty() && names.is_some_and(|names| definition::list(names).contains(&group))
+    }
+
     /// Whether every topic has the same settings with both configurations of a broker, whatever its overrides.
     pub fn resolves_equally(one: &Config, other: &Config) -> bool {
         // One default can hide another in `topic_defaults`, and a topic may override only the first.

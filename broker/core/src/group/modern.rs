@@ -69,6 +69,11 @@ pub(crate) trait Protocol: Any + Debug + Send {
         self.member_count() > 0 && self.topics().contains(topic)
     }
 
+    /// Whether [`Protocol::is_subscribed_to`] covers all topics that the members have subscribed to.
+    fn knows_subscriptions(&self) -> bool {
+        true
+    }
+
     /// Checks that DeleteGroups may delete the group.
     fn check_delete(&self) -> Result<(), GroupError> {
         if self.member_count() == 0 { Ok(()) } else { Err(GroupError::NonEmptyGroup) }

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::classic::ClassicGroup;
 use super::footprint;
 use super::records::OffsetValue;
 use crate::TopicPartition;
@@ -126,43 +125,6 @@ impl Offsets {
         self.topics.iter().map(|(topic, partitions)| {
             (topic, partitions.iter().map(|(partition, committed)| (*partition, &committed.value)))
         })
-    }
-
-    /// Which offsets have expired (KIP-211). The retention counts
-    /// - from the moment the group became empty, if it had members once; from the commit, if that came later, as those
-    ///   of consumers without membership do, or if that moment is unknown;
-    /// - from the commit, for groups that never had members, and for topics that the stable members of a consumer group
-    ///   do not subscribe to any more;
-    /// - not at all otherwise: a group at work keeps its offsets.
-    ///
-    /// An offset committed with a retention time of its own expires at that time instead.
-    pub(crate) fn expired(&self, group: &ClassicGroup, now_ms: i64, retention_ms: i64) -> Vec<TopicPartition> {
-        let empty_since_ms = match group.protocol_type() {
-            None => None,
-            Some(_) if group.is_empty() => group.state_since_ms(),
-            Some(_) if group.is_stable() && group.uses_consumer_protocol() && group.knows_subscriptions() => None,
-            Some(_) => return Vec::new(),
-        };
-        self.unused_since(empty_since_ms, |topic| group.is_subscribed_to(topic), now_ms, retention_ms)
-    }
-
-    /// The offsets of topics that are not `in_use` whose retention has passed, counted from the commit or from `since_ms`,
-    /// whichever is later.
-    pub(super) fn unused_since(
-        &self,
-        since_ms: Option<i64>,
-        in_use: impl Fn(&str) -> bool,
-        now_ms: i64,
-        retention_ms: i64,
-    ) -> Vec<TopicPartition> {
-        let is_expired = |offset: &OffsetValue| match offset.expire_timestamp_ms {
-            Some(expires) => now_ms >= expires,
-            None => now_ms.saturating_sub(offset.commit_timestamp_ms.max(since_ms.unwrap_or(i64::MIN))) >= retention_ms,
-        };
-        self.iter()
-            .filter(|(topic, _, offset)| !in_use(topic) && is_expired(offset))
-            .map(|(topic, partition, _)| TopicPartition::new(topic.clone(), partition))
-            .collect()
     }
 }
 

@@ -3,6 +3,7 @@
 mod accounting;
 mod consumer_groups;
 mod deleted_topics;
+mod expiry;
 mod kinds;
 mod membership;
 mod mirrored;
@@ -11,7 +12,6 @@ mod saved_offsets;
 mod subscribers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
 use std::sync::Arc;
 
 use uuid::Uuid;
@@ -26,6 +26,7 @@ use super::replaced::Replaced;
 use super::{Answer, GroupError, GroupId, JoinRefused, Step, TimerKey, TimerKind, limits};
 use crate::TopicPartition;
 pub use deleted_topics::Successors;
+pub use expiry::{Overdue, OverdueGroup, StoredRanges};
 use membership::Membership;
 pub use mirrored::{CopyHistory, MirroredOffset, NotCopied};
 use rewound::AppliedRewinds;
@@ -419,31 +420,6 @@ impl Shard {
     fn write_group_tombstones(&mut self, id: &GroupId, step: &mut Step) {
         self.make_classic(id, ClassicGroup::new(id.clone(), None), step);
         self.write(Record::Group { group: id.clone(), value: None }, step);
-    }
-
-    /// Removes expired offsets, and empty groups that have none left. Looks at no more than `most` groups, beginning
-    /// behind `after`; answers where to go on, or `None` at the end: the caller holds a lock meanwhile.
-    pub fn expire(&mut self, after: Option<GroupId>, most: usize, step: &mut Step) -> Option<GroupId> {
-        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let looked_at: Vec<GroupId> =
-            self.groups.range((from, Bound::Unbounded)).take(most).map(|(id, _)| id.clone()).collect();
-        for id in &looked_at {
-            self.expire_group(id, step);
-        }
-        if looked_at.len() == most { looked_at.last().cloned() } else { None }
-    }
-
-    fn expire_group(&mut self, id: &GroupId, step: &mut Step) {
-        let Some(group) = self.groups.get(id) else { return };
-        for TopicPartition { topic, partition } in group.membership.expired(&group.offsets, step) {
-            if !self.transactions.hold(id, &topic, partition) {
-                self.write_tombstone(id, topic, partition, step);
-            }
-        }
-        let Some(group) = self.groups.get(id) else { return };
-        if group.offsets.is_empty() && group.membership.is_abandoned() && !self.transactions.hold_any(id) {
-            self.write_group_tombstones(id, step);
-        }
     }
 
     /// Every group with whether it has members, and what it committed.

@@ -18,6 +18,7 @@ use jackdaw_protocol::records::{Batch, BatchBuilder, BatchError, Codec};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
+use super::eviction::Pressure;
 use super::holders::Rejections;
 use crate::coordinator::batches;
 use crate::coordinator::limit_warning::Full;
@@ -34,6 +35,7 @@ const FIRST_JOIN_MS: u64 = 25;
 pub(crate) struct Outside {
     pub(super) full: Full,
     pub(super) rejections: Rejections,
+    pub(super) pressure: Pressure,
     /// It is replaced before the shards are notified of changed topics.
     pub(super) image: ArcSwap<Image>,
     members: Arc<AtomicUsize>,
@@ -50,8 +52,15 @@ pub(super) struct JobQueue {
 
 impl Outside {
     pub(super) fn new(full: Full) -> Outside {
-        let (rejections, image, members, assignments, regexes) = Default::default();
-        Outside { full, rejections, image, members, assignments, regexes }
+        Outside {
+            full,
+            rejections: Rejections::default(),
+            pressure: Pressure::default(),
+            image: ArcSwap::default(),
+            members: Arc::default(),
+            assignments: JobQueue::default(),
+            regexes: JobQueue::default(),
+        }
     }
 
     pub(super) fn queue(&self, kind: JobKind) -> &JobQueue {
@@ -120,8 +129,12 @@ impl Machine for Shard {
                 }
                 Ok(Some(known)) => {
                     let group = known.group().clone();
+                    let is_modern = matches!(known, Record::Modern(_));
                     if let Err(error) = self.replay_stored(known, record.value) {
                         tracing::warn!(offset, %error, "skipping an unreadable record in __consumer_offsets");
+                    }
+                    if is_modern {
+                        self.modern_record_was_written_at(&group, header.max_timestamp());
                     }
                     self.was_read(&group, offset + 1);
                 }
@@ -216,6 +229,7 @@ impl Machine for Shard {
     }
 
     fn release(&self, effects: Effects, place: ReleaseContext<'_, Shard>) {
+        place.outside.pressure.check(self, place.key, &place.outside.full.budget);
         for job in effects.jobs {
             let queue = place.outside.queue(job.kind());
             queue.jobs.lock().push_back((place.cell.clone(), job));

@@ -90,6 +90,7 @@ const OWN: &[&str] = &[
     "metadata.max.bytes.per.type",
     "metrics.listener",
     "node.memory.bytes",
+    "offsets.retention.unread.enable",
     "producer.state.max.bytes",
     "recovery.leader.election.wait.ms",
     "log.remote.upload.max.age.ms",

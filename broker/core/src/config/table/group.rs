@@ -134,8 +134,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Range(1, MAX_INT),
         High,
         ReadOnly,
-        "How long committed offsets are retained after the group becomes empty, or after the last commit of a \
-         consumer that is not a group member.",
+        "How long a committed offset is retained after its commit, or after the group's last member has left if that is \
+         later. See offsets.retention.unread.enable for the offsets that are kept longer.",
     ),
     row(
         "offsets.topic.compression.codec",

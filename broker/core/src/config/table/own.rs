@@ -290,6 +290,16 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          one quarter for members and the offsets of open transactions. Requests that would add more are rejected.",
     ),
     row(
+        "offsets.retention.unread.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Medium,
+        ReadOnly,
+        "Jackdaw only. Whether a committed offset outlasts offsets.retention.minutes while its next unread record is \
+         stored, or while its topic's retention.hold.groups names the group. If false, offsets expire as in Apache Kafka.",
+    ),
+    row(
         "log.dir.io.timeout.ms",
         Long,
         Some("30000"),

@@ -106,6 +106,10 @@ impl Protocol for ConsumerGroup {
         &mut self.topics
     }
 
+    fn knows_subscriptions(&self) -> bool {
+        self.regexes.are_all_known()
+    }
+
     fn admit_commit(&self, commit: &Commit, api: CommitApi) -> Result<(), GroupError> {
         let (committer, epoch) = (&commit.committer, commit.committer.generation);
         // Older transactional producers do not name the member that they commit for.

@@ -91,6 +91,11 @@ impl Regexes {
         pattern.is_empty() || self.by_pattern.get(pattern).is_some_and(|entry| entry.topics.is_some())
     }
 
+    /// Whether the topics of all expressions are known.
+    pub(super) fn are_all_known(&self) -> bool {
+        self.by_pattern.values().all(|entry| entry.topics.is_some())
+    }
+
     pub(super) fn topics_of(&self, pattern: &str) -> Names {
         self.by_pattern.get(pattern).and_then(|entry| entry.topics.clone()).unwrap_or_default()
     }

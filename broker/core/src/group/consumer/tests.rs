@@ -1,3 +1,4 @@
+mod expiry;
 mod limits;
 mod loading;
 mod migration;

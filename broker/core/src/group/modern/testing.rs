@@ -105,6 +105,14 @@ impl World {
         id
     }
 
+    pub(crate) fn set_topic_config(&mut self, topic: &str, name: &str, value: &str) {
+        self.change_image(|image| {
+            let mut changed = TopicImage::clone(image.topic(topic).unwrap());
+            changed.configs.insert(name.into(), value.into());
+            image.set_topic_for_test(topic, Some(changed));
+        });
+    }
+
     pub(crate) fn delete_topic(&mut self, name: &str) {
         self.change_image(|image| image.set_topic_for_test(name, None));
     }

@@ -68,6 +68,16 @@ impl Shard {
         self.ledger.group_counts.largest()
     }
 
+    /// The percentage of [`limits::MAX_GROUPS_PER_SHARD`] that is in use.
+    pub fn group_count_percent(&self) -> usize {
+        (self.groups.len() + self.transactions.groups().len()) * 100 / limits::MAX_GROUPS_PER_SHARD
+    }
+
+    /// The bytes that a group holds of the budget's stored part.
+    pub fn stored_bytes(&self, id: &str) -> usize {
+        self.charge_of(id).map_or(0, |charge| charge.held().stored)
+    }
+
     /// Brings the ledger up to date with the group's offsets in open transactions.
     pub(super) fn charge_pending(&mut self, id: &GroupId) {
         if let Some(usage) = self.transactions.usage(id) {

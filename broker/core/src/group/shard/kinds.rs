@@ -148,6 +148,7 @@ impl Shard {
     ) -> Option<T> {
         let group = self.groups.get_mut(id)?;
         let modern = group.membership.modern_mut()?;
+        let records_before = step.effects.records.len();
         let mut cx = Context {
             id,
             group_type: modern.state.group_type(),
@@ -159,6 +160,9 @@ impl Shard {
             topic_list_version: self.topic_list_version,
         };
         let result = verb(&mut *modern.state, &mut cx);
+        if step.effects.records.len() > records_before {
+            modern.changed_ms = Some(step.now_ms);
+        }
         if modern.state.topics_mut().take_unindexed() {
             self.subscribers.remove(id, &modern.indexed);
             modern.indexed = modern.state.topics().names().cloned().collect();
@@ -240,6 +244,14 @@ impl Shard {
             self.forget_membership(id);
         }
         replayed
+    }
+
+    /// Notes the timestamp of the modern group's record that was replayed last. Kafka's values do not store when the last member
+    /// left, but each departure writes the group's epoch, and compaction keeps that record.
+    pub fn modern_record_was_written_at(&mut self, id: &str, timestamp_ms: i64) {
+        if let Some(modern) = self.groups.get_mut(id).and_then(|group| group.membership.modern_mut()) {
+            modern.changed_ms = Some(timestamp_ms);
+        }
     }
 
     /// Tombstones the superseded keys, and starts the modern groups.

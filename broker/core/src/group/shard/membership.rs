@@ -4,12 +4,10 @@ use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::TopicPartition;
 use crate::budget::Usage;
 use crate::group::classic::{ClassicGroup, StateName};
 use crate::group::commit::{Commit, CommitApi};
 use crate::group::modern::{Protocol, Stored};
-use crate::group::offsets::Offsets;
 use crate::group::records::GroupType;
 use crate::group::{GroupError, MemberId, Step};
 
@@ -26,13 +24,15 @@ pub(super) struct Modern {
     pub(super) stored: Stored,
     /// The topics under which the shard's index has the group.
     pub(super) indexed: Vec<Arc<str>>,
+    /// The timestamp of the group's last record. In an empty group, that is when the last member left.
+    pub(super) changed_ms: Option<i64>,
     /// The broker's member count, and this group's share of it.
     counted: Option<(Arc<AtomicUsize>, usize)>,
 }
 
 impl Modern {
     pub(super) fn new(state: Box<dyn Protocol>) -> Modern {
-        Modern { stored: Stored::new(state.group_type()), state, indexed: Vec::new(), counted: None }
+        Modern { stored: Stored::new(state.group_type()), state, indexed: Vec::new(), changed_ms: None, counted: None }
     }
 
     pub(super) fn downcast<G: Protocol>(&self) -> Option<&G> {
@@ -171,13 +171,20 @@ impl Membership {
         }
     }
 
-    pub(super) fn expired(&self, offsets: &Offsets, step: &Step) -> Vec<TopicPartition> {
-        let (now_ms, retention_ms) = (step.now_ms, step.config.offsets_retention_ms);
+    /// When the last member left; `None` if the group has members, or if that time is unknown.
+    pub(super) fn empty_since_ms(&self) -> Option<i64> {
+        let changed_ms = match self {
+            Membership::Classic(classic) => classic.state_since_ms(),
+            Membership::Modern(modern) => modern.changed_ms,
+        };
+        changed_ms.filter(|_| self.is_empty())
+    }
+
+    /// Whether no member uses a topic for which [`Membership::is_subscribed_to`] is false.
+    pub(super) fn knows_subscriptions(&self) -> bool {
         match self {
-            Membership::Classic(classic) => offsets.expired(classic, now_ms, retention_ms),
-            Membership::Modern(_) => {
-                offsets.unused_since(None, |topic| self.is_subscribed_to(topic), now_ms, retention_ms)
-            }
+            Membership::Classic(classic) => classic.is_empty() || classic.is_stable() && classic.knows_subscriptions(),
+            Membership::Modern(modern) => self.is_empty() || modern.state.knows_subscriptions(),
         }
     }
 

@@ -72,7 +72,8 @@ fn offsets_of_subscribed_topics_stay_and_the_empty_group_expires_with_its_last_o
     assert_eq!(deleted, Ok(vec![Err(GroupError::GroupSubscribedToTopic)]));
     assert_eq!(world.step(|shard, step| shard.delete_group(&GROUP.into(), step)), Err(GroupError::NonEmptyGroup));
     send(&mut world, beat("a", -1));
-    world.step(|shard, step| shard.expire(None, 10, step));
+    world.advance(1000);
+    world.step(|shard, step| shard.expire_unless_unread(&GROUP.into(), &[(all[0], 0..7)].into(), step));
     world.compact();
     assert_eq!((world.shard.list().count(), world.log.len()), (0, 0));
 }

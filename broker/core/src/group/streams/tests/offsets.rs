@@ -89,8 +89,10 @@ fn offsets_and_the_group_expire_only_when_it_is_empty() {
     world.step(|shard, step| shard.expire(None, 10, step));
     assert!(has_offset(&world));
     send(&mut world, beat("a", -1));
-    world.advance(2000);
-    world.step(|shard, step| shard.expire(None, 10, step));
+    world.advance(999);
+    assert_eq!(world.step(|shard, step| shard.evict(&GROUP.into(), step)), 0);
+    world.advance(1);
+    assert_eq!(world.step(|shard, step| shard.evict(&GROUP.into(), step)), 1);
     world.compact();
     assert_eq!((world.log.len(), world.shard.group_type(GROUP)), (0, None));
 }
