@@ -1,6 +1,9 @@
 //! ListGroups, 0 to 5: the groups that this broker coordinates. Version 4 adds states and a filter for them, 5 types and a
 //! filter for them. Filters ignore case, and a value that no group has selects none.
 
+use std::collections::HashSet;
+
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::list_groups_response::ListedGroup;
 use jackdaw_protocol::messages::{ListGroupsRequest, ListGroupsResponse, StrBytes};
 use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
@@ -15,8 +18,14 @@ const TYPE_SINCE: i16 = 5;
 
 impl Handler for ListGroupsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ListGroupsResponse> {
-        let listed = match ctx.broker.groups.list() {
-            Ok(listed) => listed,
+        let groups = &ctx.broker.groups;
+        let abandoned = if self.has_field(fields::WANTS_ABANDONED) {
+            ctx.broker.blocking(|| groups.abandoned())
+        } else {
+            Ok(HashSet::new())
+        };
+        let (listed, abandoned) = match abandoned.and_then(|abandoned| Ok((groups.list()?, abandoned))) {
+            Ok(found) => found,
             Err(error) => {
                 let code = errors::group(&error).error.code();
                 return Reply::Now(ListGroupsResponse::default().with_error_code(code));
@@ -38,7 +47,7 @@ impl Handler for ListGroupsRequest {
             if ctx.api_version >= TYPE_SINCE {
                 answer.group_type = StrBytes::from_static_str(group.group_type.as_str());
             }
-            answer
+            if abandoned.contains(&group.group) { answer.with_field(fields::IS_ABANDONED, ()) } else { answer }
         });
         Reply::Now(match ResponseLimit::new(ctx).collect(groups) {
             Ok(groups) => response.with_groups(groups),

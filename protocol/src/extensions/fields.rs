@@ -11,6 +11,7 @@ use crate::messages::alter_user_scram_credentials_request::ScramCredentialUpsert
 use crate::messages::describe_clients_response::ClientConnection;
 use crate::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult};
 use crate::messages::fetch_response::PartitionData as FetchedPartition;
+use crate::messages::list_groups_response::ListedGroup;
 use crate::messages::list_offsets_request::ListOffsetsPartition;
 use crate::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use crate::messages::write_txn_markers_request::WritableTxnMarker;
@@ -78,6 +79,12 @@ tagged_fields! {
         ELECTIONS: Json = FIRST, "The pending elections of the requested partitions (`Overview`).";
         BALANCER: Json = FIRST + 1, "The balancer's `Status`.";
         REPLICA_COUNT: i64 = FIRST + 2, "The number of the broker's replicas.";
+    }
+    ListGroupsRequest in ListGroups Request {
+        WANTS_ABANDONED: () = FIRST, "Requests `IS_ABANDONED`.";
+    }
+    ListedGroup in ListGroups Response.groups {
+        IS_ABANDONED: () = FIRST, "The group has no members, and all its offsets are past their retention.";
     }
     ListOffsetsPartition in ListOffsets Request.topics.partitions {
         WANTS_RECORD_TIMES: Vec<i64> = FIRST, "Requests the `RECORD_TIMES` of these offsets.";

@@ -18,6 +18,7 @@ mod log_dirs;
 mod long_poll;
 mod mirror_format;
 mod moves;
+mod offset_expiry;
 mod old_state;
 mod pages;
 mod read_errors;

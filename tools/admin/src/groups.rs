@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jackdaw_client::{Client, ClientError, retry_while_loading, text};
+use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::ListGroupsRequest;
 use serde::Serialize;
 
@@ -47,6 +48,20 @@ pub struct ListedGroup {
     #[serde(rename = "type")]
     pub kind: String,
     pub coordinator: i32,
+    /// See [`find::Group::is_abandoned`].
+    #[serde(skip)]
+    pub is_abandoned: bool,
+}
+
+/// What a list of groups is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Listing {
+    /// All groups. A coordinator that is loading its groups is retried.
+    Patient,
+    /// The groups that have members, or all groups of a broker that cannot filter.
+    Active,
+    /// All groups, with whether they are abandoned, for which a coordinator has to check their offsets.
+    Detailed,
 }
 
 impl ListedGroup {
@@ -85,12 +100,10 @@ impl Groups {
 /// The names, types and states of all groups. Waits for slow brokers.
 pub async fn list(client: &Client) -> Result<GroupList, ClientError> {
     let survey = Survey::patient(client);
-    Ok(GroupList { groups: listed(&survey, true, &[]).await?, unknown: survey.take_unknown() })
+    Ok(GroupList { groups: listed(&survey, Listing::Patient).await?, unknown: survey.take_unknown() })
 }
 
-/// If `waits`, a coordinator that is loading its groups is retried. If there are `states`, a broker that can filter lists only
-/// the groups in those.
-async fn listed(survey: &Survey<'_>, waits: bool, states: &[&str]) -> Result<Vec<ListedGroup>, ClientError> {
+async fn listed(survey: &Survey<'_>, listing: Listing) -> Result<Vec<ListedGroup>, ClientError> {
     let (nodes, lost) = survey.client.coordinators(CONSUMER_OFFSETS).await?;
     if lost > 0 {
         let reason = format!("{lost} partitions of {CONSUMER_OFFSETS} have no leader: their groups are not listed");
@@ -101,13 +114,17 @@ async fn listed(survey: &Survey<'_>, waits: bool, states: &[&str]) -> Result<Vec
     let list = |node: i32| async move {
         let mut request = ListGroupsRequest::default();
         if survey.version::<ListGroupsRequest>(node).await? >= STATES_FILTER_SINCE {
-            request.states_filter = states.iter().copied().map(text).collect();
+            match listing {
+                Listing::Patient => {}
+                Listing::Active => request.states_filter = ACTIVE_STATES.iter().copied().map(text).collect(),
+                Listing::Detailed => request = request.with_field(fields::WANTS_ABANDONED, ()),
+            }
         }
         let response = survey.send(node, &request).await?;
         ClientError::check(format!("groups of broker {node}"), response.error_code, None).map(|()| response.groups)
     };
     let responses = nodes.iter().map(|&node| async move {
-        (node, if waits { retry_while_loading(|| list(node)).await } else { list(node).await })
+        (node, if listing == Listing::Patient { retry_while_loading(|| list(node)).await } else { list(node).await })
     });
     for (node, response) in join_all(responses).await {
         let what = format!("groups of broker {node}");
@@ -126,6 +143,7 @@ async fn listed(survey: &Survey<'_>, waits: bool, states: &[&str]) -> Result<Vec
                 state: group.group_state.to_string(),
                 kind: group.group_type.to_string(),
                 coordinator: node,
+                is_abandoned: group.has_field(fields::IS_ABANDONED),
             };
             listed.insert(group.group.clone(), group);
         }
@@ -139,7 +157,7 @@ pub async fn describe_all(client: &Client) -> Result<Groups, ClientError> {
 }
 
 pub(crate) async fn gather(survey: &Survey<'_>) -> Result<Groups, ClientError> {
-    let groups = describe_listed(survey, &listed(survey, false, &[]).await?, true).await;
+    let groups = describe_listed(survey, &listed(survey, Listing::Detailed).await?, true).await;
     Ok(Groups { groups, unknown: survey.take_unknown() })
 }
 
@@ -152,7 +170,7 @@ pub async fn with_lag(client: &Client, listed: &[ListedGroup]) -> BTreeMap<Strin
 /// The groups that have members, and an offset, an assignment or a subscription in this topic.
 pub async fn active_in(client: &Client, topic: &str) -> Result<GroupList, ClientError> {
     let survey = Survey::new(client);
-    let mut groups = listed(&survey, false, ACTIVE_STATES).await?;
+    let mut groups = listed(&survey, Listing::Active).await?;
     let found = find_listed(&survey, &groups).await;
     let is_active = |it: &&Found| {
         let mut subscribed = it.group.members.iter().flat_map(|member| member.subscribed_topics.iter().flatten());
@@ -180,6 +198,10 @@ async fn find_listed(survey: &Survey<'_>, listed: &[ListedGroup]) -> Vec<Found> 
 
 async fn describe_listed(survey: &Survey<'_>, listed: &[ListedGroup], with_seconds: bool) -> Vec<GroupLag> {
     let mut found = find_listed(survey, listed).await;
+    let abandoned: BTreeSet<&String> = listed.iter().filter(|it| it.is_abandoned).map(|it| &it.group).collect();
+    for Found { group, .. } in &mut found {
+        group.is_abandoned = group.members.is_empty() && abandoned.contains(&group.group);
+    }
     found.sort_by(|one: &Found, other: &Found| one.group.group.cmp(&other.group.group));
     let (groups, errors) = lag::of_groups(survey, found, Duration::ZERO, with_seconds, lag::MAX_UNCOMMITTED_ROWS).await;
     survey.failed_many("the lag in some partitions", &errors);

@@ -13,10 +13,12 @@ const MARKER_LAG: i64 = 1;
 /// Each pair of a group and a topic can have a finding. Those beyond these limits are only counted.
 const MAX_FINDINGS_PER_GROUP: usize = 100;
 const MAX_FINDINGS: usize = 2_000;
+/// The most abandoned groups that are named.
+const NAMED_GROUPS: usize = 5;
 
 pub(super) fn lag(facts: &Facts) -> Vec<Finding> {
     let (mut findings, mut omitted) = (Vec::new(), BTreeMap::<(Severity, String), (Finding, usize)>::new());
-    for group in &facts.groups {
+    for group in facts.groups.iter().filter(|group| !group.group.is_abandoned) {
         let name = &group.group.group;
         let severity = if group.group.members.is_empty() { Severity::Warning } else { Severity::Critical };
         let limit = MAX_FINDINGS.min(findings.len() + MAX_FINDINGS_PER_GROUP);
@@ -35,7 +37,26 @@ pub(super) fn lag(facts: &Facts) -> Vec<Finding> {
         summary: format!("{count} more findings of this kind, the first: {}", first.summary),
         ..first
     }));
+    findings.extend(abandoned(facts));
     findings
+}
+
+/// Only advice, because the offsets of such groups can stay for as long as their topics keep the unread records.
+fn abandoned(facts: &Facts) -> Option<Finding> {
+    let groups: Vec<_> = facts.groups.iter().filter(|group| group.group.is_abandoned).collect();
+    let names: Vec<_> = groups.iter().take(NAMED_GROUPS).map(|it| escape::abbreviate(&it.group.group)).collect();
+    let summary = match groups.len() {
+        0 => return None,
+        1 => "1 group has been inactive for longer than offsets.retention.minutes".to_owned(),
+        count => format!("{count} groups have been inactive for longer than offsets.retention.minutes"),
+    };
+    let others = groups.len() - names.len();
+    let others = if others > 0 { format!(" and {others} more") } else { String::new() };
+    let advice = Finding::new(Severity::Advice, "abandoned-groups", summary)
+        .with_evidence(format!("the offsets of {}{others} are kept for unread records or for a hold", names.join(", ")))
+        .with_consequence("Their lag is not checked, and their offsets are evicted near a limit on groups.")
+        .with_fix("Start their consumers, or delete the groups that are no longer used.");
+    Some(advice)
 }
 
 /// `partitions` are those of one topic.

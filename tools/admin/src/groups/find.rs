@@ -62,6 +62,9 @@ pub struct Group {
     /// Why the members lack a part of their assignment.
     #[serde(skip)]
     pub omission: Option<&'static str>,
+    /// Whether the group has no members, and all its offsets are past their retention. Only a list of all groups shows that.
+    #[serde(skip)]
+    pub is_abandoned: bool,
 }
 
 impl Group {

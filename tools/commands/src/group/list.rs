@@ -27,7 +27,7 @@ impl<'a> Entry<'a> {
     }
 
     fn row(&self) -> Vec<String> {
-        let ListedGroup { group, state, kind, protocol_type, coordinator } = self.group;
+        let ListedGroup { group, state, kind, protocol_type, coordinator, .. } = self.group;
         vec![
             group.clone(),
             state.clone(),
