@@ -150,7 +150,7 @@ class Migration:
     def start_at_the_source(self) -> None:
         self.kafka.start()
         self.kafka.run(f"topic create {' '.join(TOPICS)} --partitions {PARTITIONS}")
-        self.kafka.run("acl add --allow-principal User:ANONYMOUS --topic '*' --group '*'")
+        self.kafka.run("acl add --allow-principal User:ANONYMOUS --topic '*' --group '*' --yes")
         self.kafka.run("acl add --allow-principal User:ANONYMOUS --cluster --operation idempotent-write")
         self.grant("--topic '*' --operation read --operation describe-configs")
         self.grant("--group '*' --operation describe")

@@ -2,6 +2,7 @@
 
 mod copy;
 pub mod flags;
+mod lockout;
 
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -17,7 +18,7 @@ use jackdaw_protocol::messages::describe_acls_response::{AclDescription, Describ
 use jackdaw_protocol::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{Acl, Filter, Operation, PatternType, Permission, ResourceType};
-use jackdaw_terminal::output::{self, CliError, ConnectArgs, OutputArgs};
+use jackdaw_terminal::output::{self, CliError, Confirmation, ConnectArgs, OutputArgs};
 use jackdaw_terminal::report::Report;
 use jackdaw_terminal::runtime;
 use serde::Serialize;
@@ -55,11 +56,18 @@ enum AclCommand {
         principals: Vec<Principal>,
     },
     /// Add ACLs
+    ///
+    /// With allow.everyone.if.no.acl.found=true, the first ACL of a resource closes it to every principal that no ACL
+    /// allows. Unless that setting is known to be off, the command warns before an existing resource gets its first ACL,
+    /// and asks for confirmation if the ACL's resource name is *.
     Add {
         #[command(flatten)]
         resources: Resources,
         #[command(flatten)]
         entries: Entries,
+        /// Do not ask for confirmation
+        #[arg(short, long, alias = "force")]
+        yes: bool,
     },
     /// Remove the matching ACLs; without a principal, remove all ACLs of the given resources
     Remove {
@@ -162,12 +170,15 @@ async fn execute(args: AclArgs) -> Result<(), CliError> {
             }
             output::table(&HEADINGS, &found.iter().map(Shown::row).collect::<Vec<_>>())
         }
-        AclCommand::Add { resources, entries } => {
+        AclCommand::Add { resources, entries, yes } => {
             let rules = entries.check_hosts().and_then(|()| entries.rules(resources)).map_err(CliError::Usage)?;
             for warning in BTreeSet::from_iter(rules.iter().flat_map(unmatched::acl_warnings)) {
                 output::complain(&format_args!("warning: {warning}"));
             }
             let client = args.connect.client().await?;
+            if lockout::warn(&client, &rules).await {
+                Confirmation { yes: *yes, dry_run: false }.require("Add the wildcard ACLs anyway?")?;
+            }
             let mut report = Report::new(args.output);
             let result = add(&client, &rules, &mut report).await;
             report.end(result)

@@ -85,6 +85,12 @@ struct Listed {
     coordinator: i32,
 }
 
+/// The transactional ids that the principal may describe. Coordinators that cannot be reached are reported and skipped.
+pub(crate) async fn ids(client: &Client) -> Result<Vec<String>, ClientError> {
+    let listed = listed(client, Vec::new(), None, &mut Tally::default()).await?;
+    Ok(listed.into_iter().map(|it| it.transactional_id).collect())
+}
+
 /// What the coordinators know, of these producers or of all, and what they do not tell.
 async fn listed(
     client: &Client,

@@ -76,3 +76,68 @@ fn broker_list_shows_no_size_without_permission() {
     let permitted: Value = serde_json::from_str(&Cli::new().ok(&["broker", "list", "--json"])).unwrap();
     assert!(permitted[0]["bytes"].is_u64(), "{permitted}");
 }
+
+const ALLOWS_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+
+fn authorizing(data: &std::path::Path, super_user: &str, allows_everyone: Option<bool>) -> Cli {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let options = Options::new().data_dir(data).set("authorizer.class.name", authorizer).set("super.users", super_user);
+    let options = allows_everyone.into_iter().fold(options, |options, value| options.set(ALLOWS_EVERYONE, value));
+    Cli { broker: Arc::new(options.start()) }
+}
+
+/// Creates the topics `orders` and `payments`, and the group `billing`.
+fn add_resources(cli: &Cli) {
+    cli.line("topic create orders").expect(0);
+    cli.line("topic create payments").expect(0);
+    cli.write(&["produce", "orders"], "order\n");
+    cli.line("consume orders --group billing --from-beginning --exit").expect(0);
+}
+
+#[test]
+fn first_acl_of_an_existing_resource_gets_a_warning_and_a_wildcard_needs_a_confirmation() {
+    let data = tempfile::tempdir().unwrap();
+    let cli = authorizing(data.path(), "User:ANONYMOUS", Some(true));
+    add_resources(&cli);
+    let add = |resource: &str| format!("acl add --allow-principal User:mirror --operation describe {resource}");
+
+    assert_eq!(cli.line(&add("--topic future")).expect(0).err, "");
+    let warning = cli.line(&add("--topic pay --resource-pattern-type prefixed")).expect(0).err;
+    assert!(warning.contains("first ACL: payments.") && warning.contains(ALLOWS_EVERYONE), "{warning}");
+    assert_eq!(cli.line(&add("--topic payments")).expect(0).err, "", "the prefix covers it");
+    assert!(cli.line(&add("--cluster")).expect(0).err.contains("first ACL of the cluster"));
+
+    let before = cli.ok(&["acl", "list"]);
+    for (wildcard, affected) in [("--topic=*", "first ACL: orders."), ("--group=*", "first ACL: billing.")] {
+        let error = cli.line(&add(wildcard)).expect(2).err;
+        assert!(error.contains(affected) && error.contains("--yes"), "{error}");
+    }
+    cli.on_terminal(&add("--topic=*"), "n\n").expect(1);
+    assert_eq!(cli.ok(&["acl", "list"]), before);
+
+    cli.on_terminal(&add("--topic=*"), "y\n").expect(0);
+    assert!(cli.ok(&["acl", "list", "--topic=*"]).contains("User:mirror"));
+    assert_eq!(cli.line("acl add --allow-principal User:audit --topic=*").expect(0).err, "");
+    assert!(cli.line(&add("--group=* --yes")).expect(0).err.contains("billing"));
+}
+
+#[test]
+fn wildcard_acl_needs_no_confirmation_if_resources_without_acls_are_closed_anyway() {
+    let wildcards = "acl add --allow-principal User:shop --operation read --topic=* --group=*";
+    for setting in [None, Some(false)] {
+        let data = tempfile::tempdir().unwrap();
+        let cli = authorizing(data.path(), "User:ANONYMOUS", setting);
+        add_resources(&cli);
+        assert_eq!(cli.line(wildcards).expect(0).err, "", "{setting:?}");
+    }
+
+    // A principal that may only manage ACLs cannot read the setting.
+    let data = tempfile::tempdir().unwrap();
+    let cli = authorizing(data.path(), "User:ANONYMOUS", None);
+    add_resources(&cli);
+    cli.line("acl add --allow-principal User:ANONYMOUS --operation alter --cluster").expect(0);
+    drop(cli);
+    let cli = authorizing(data.path(), "User:admin", None);
+    assert!(cli.ok(&["group", "list"]).contains("billing"));
+    assert_eq!(cli.line(wildcards).expect(0).err, "");
+}

@@ -8,7 +8,7 @@ use jackdaw_security::acl::{Acl, Filter, Operation, PatternType, Permission, Res
 use jackdaw_terminal::output::{CliError, Confirmation};
 use jackdaw_terminal::report::Report;
 
-use super::{HEADINGS, Planned, Shown, add, describe, each_acl, find};
+use super::{HEADINGS, Planned, Shown, add, describe, each_acl, find, lockout};
 
 /// Shows the missing ACLs, and adds them once that is confirmed. It removes none.
 pub(crate) async fn copy(
@@ -42,6 +42,7 @@ pub(crate) async fn copy(
     if missing.is_empty() {
         return report.say("no ACL of the source is left to copy");
     }
+    lockout::warn(client, &missing).await;
     if confirmation.dry_run {
         return missing.iter().try_for_each(|acl| {
             report.done(format!("would add {acl}"), Planned { rule: &Shown::of(acl), result: "would add" })
