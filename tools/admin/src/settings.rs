@@ -129,8 +129,15 @@ pub async fn describe(client: &Client, of: Resource<'_>) -> Result<Vec<Setting>,
 pub(crate) struct Values(pub(crate) BTreeMap<String, String>);
 
 impl Values {
-    fn new(configs: Vec<DescribeConfigsResourceResult>) -> Values {
+    pub(crate) fn new(configs: Vec<DescribeConfigsResourceResult>) -> Values {
         Values(configs.into_iter().filter_map(|it| Some((it.name.to_string(), it.value?.to_string()))).collect())
+    }
+
+    /// The values in a broker's static configuration, also those that a dynamic value overrides.
+    pub(crate) fn in_file(configs: &[DescribeConfigsResourceResult]) -> Values {
+        let synonyms = configs.iter().flat_map(|config| &config.synonyms);
+        let in_file = synonyms.filter(|it| source_name(it.source) == "STATIC_BROKER_CONFIG");
+        Values(in_file.filter_map(|it| Some((it.name.to_string(), it.value.as_ref()?.trim().to_owned()))).collect())
     }
 
     pub(crate) fn number(&self, key: &str) -> Option<i64> {
@@ -184,13 +191,23 @@ pub(crate) async fn described_topics(
 
 /// Some configs of these brokers. A broker whose configs are unknown is missing.
 pub(crate) async fn of_brokers(survey: &Survey<'_>, brokers: &[i32], keys: &[&str]) -> BTreeMap<i32, Values> {
+    let described = described_brokers(survey, brokers, keys).await;
+    described.into_iter().map(|(id, configs)| (id, Values::new(configs))).collect()
+}
+
+/// [`of_brokers`], with the synonyms of each value.
+pub(crate) async fn described_brokers(
+    survey: &Survey<'_>,
+    brokers: &[i32],
+    keys: &[&str],
+) -> BTreeMap<i32, Vec<DescribeConfigsResourceResult>> {
     let describe = |id: i32| async move {
         let (name, what) = (id.to_string(), format!("broker {id}"));
-        let request = describe_request(RESOURCE_BROKER, &[&name], Some(keys));
+        let request = describe_request(RESOURCE_BROKER, &[&name], Some(keys)).with_include_synonyms(true);
         let send = async { described(&what, survey.send(id, &request).await?) };
         let configs = survey.client.unless_denied::<DescribeConfigsRequest, _>(&what, send).await;
         let configs = configs.inspect_err(|error| survey.failed(format!("the configs of {what}"), error));
-        Some((id, Values::new(configs.ok()?)))
+        Some((id, configs.ok()?))
     };
     join_all(brokers.iter().copied().map(describe)).await.into_iter().flatten().collect()
 }

@@ -108,8 +108,10 @@ pub(super) struct Facts {
     pub(super) configs: BTreeMap<String, Values>,
     /// The values of [`BUDGETS`] on each Jackdaw broker.
     pub(super) budgets: BTreeMap<i32, Values>,
-    /// The retention defaults, advertised listeners and replication throttles of each active broker, if there are several.
+    /// The topic defaults, advertised listeners and replication throttles of each active broker, if there are several.
     pub(super) broker_configs: BTreeMap<i32, Values>,
+    /// The values that the files of those brokers give the same settings.
+    pub(super) broker_files: BTreeMap<i32, Values>,
     /// For partitions in which a group lags far by timestamps, the first offset that is not near `retention.ms`, if there is one.
     pub(super) recent_offsets: BTreeMap<Key, i64>,
     /// The sustained write rate of partitions, in bytes per second.
@@ -239,8 +241,11 @@ pub(super) async fn gather(client: &Client) -> Result<Facts, ClientError> {
     let is_active = |node: &&Node| node.broker == Some("active");
     let active: Vec<i32> = facts.status.nodes.iter().filter(is_active).map(|node| node.id).collect();
     if active.len() > 1 {
-        let keys = [&differences::keys()[..], &throttles::RATES, &[shared_addresses::ADVERTISED]].concat();
-        facts.broker_configs = settings::of_brokers(&survey, &active, &keys).await;
+        let keys = [&differences::keys()[..], &throttles::RATES, &[shared_addresses::ADVERTISED, MIN_ISR]].concat();
+        for (id, configs) in settings::described_brokers(&survey, &active, &keys).await {
+            facts.broker_files.insert(id, Values::in_file(&configs));
+            facts.broker_configs.insert(id, Values::new(configs));
+        }
         facts.add_unknown(Source::BrokerConfigs, survey.take_unknown());
     }
 

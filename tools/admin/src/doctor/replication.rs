@@ -8,6 +8,7 @@ use super::facts::Facts;
 use super::finding::{Finding, Severity};
 use crate::drain::{self, State};
 use crate::health::{self, Problem, ProblemKind, examples};
+use crate::settings::Values;
 use crate::status::{MIN_ISR, Node};
 
 const WAIT: &str = "jackdaw cluster health --wait";
@@ -168,7 +169,30 @@ pub(super) fn settings(facts: &Facts) -> Vec<Finding> {
         factor => format!("jackdaw topic alter --config {MIN_ISR}={}", factor - 1),
     };
     findings.extend(about_topics(&meant, strict, describe, command));
+    findings.extend(ignored_min_isr(facts));
     findings
+}
+
+/// The cluster stores its minimum, so a later change of the files has no effect. Files that differ are still being changed.
+fn ignored_min_isr(facts: &Facts) -> Option<Finding> {
+    let of_all = |brokers: &BTreeMap<i32, Values>| {
+        let first = brokers.values().next()?.number(MIN_ISR)?;
+        let all_agree = brokers.values().all(|values| values.number(MIN_ISR) == Some(first));
+        (all_agree && brokers.len() == facts.status.brokers).then_some(first)
+    };
+    let in_files = of_all(&facts.broker_files)?;
+    let stored = of_all(&facts.broker_configs).filter(|stored| *stored != in_files)?;
+    // An operator who has raised the stored minimum loses no durability to outdated files.
+    let severity = if stored < in_files { Severity::Warning } else { Severity::Advice };
+    let finding =
+        Finding::new(severity, "min-isr-not-applied", format!("{MIN_ISR} in the brokers' files has no effect"))
+            .with_evidence(format!("all files have {in_files}, but the cluster stores {stored}"))
+            .with_consequence(format!(
+                "Topics that inherit the minimum apply {stored} to acks=all, and not {in_files}."
+            ))
+            .with_fix("Apply the value of the files with this command, or else correct the files.")
+            .with_command(format!("jackdaw config set {MIN_ISR}={in_files} --all-brokers"));
+    Some(finding)
 }
 
 pub(super) fn leader_balance(facts: &Facts) -> Vec<Finding> {

@@ -84,6 +84,26 @@ fn set(facts: &mut Facts, key: &str, value: impl ToString) {
     facts.configs.get_mut(TOPIC).unwrap().0.insert(key.to_owned(), value.to_string());
 }
 
+/// Gives the brokers' files these minimums, while the cluster stores 1.
+fn min_isr_in_files(facts: &mut Facts, minimums: [i32; 3]) {
+    let values = |minimum: i32| Values([("min.insync.replicas".to_owned(), minimum.to_string())].into());
+    for (id, minimum) in (0..).zip(minimums) {
+        facts.broker_files.insert(id, values(minimum));
+        facts.broker_configs.insert(id, values(1));
+    }
+}
+
+#[test]
+fn minimum_in_the_files_is_reported_only_if_all_of_them_differ_from_the_stored_one() {
+    let mut facts = healthy();
+    for minimums in [[1, 1, 1], [2, 2, 1]] {
+        min_isr_in_files(&mut facts, minimums);
+        assert!(kinds(&facts).is_empty(), "{minimums:?}");
+    }
+    facts.broker_files.remove(&2);
+    assert!(kinds(&facts).is_empty(), "the third file is unknown");
+}
+
 fn stats(facts: &mut Facts) -> &mut NodeStats {
     facts.status.nodes[0].stats.as_mut().unwrap()
 }
@@ -234,6 +254,7 @@ fn each_fault_has_one_finding_whose_command_parses() {
             facts.topics.values_mut().for_each(|topic| topic.internal = true);
         }),
         ("min-isr-too-high", |facts| set(facts, "min.insync.replicas", 3)),
+        ("min-isr-not-applied", |facts| min_isr_in_files(facts, [2, 2, 2])),
         ("leader-imbalance", |facts| partitions(facts).for_each(|partition| partition.leader = 0)),
         ("assignment-imbalance", |facts| {
             partitions(facts).for_each(|it| (it.leader, it.replicas) = (0, vec![0, 1, 2]))
