@@ -7,6 +7,7 @@
 //! - [`topic`]: topic settings, which override the broker's. [`size_rule`]: ensures that followers can fetch the largest batch.
 //! - [`remote`]: tiered storage. `diskless`: diskless topics. `schemas`: the Schema Registry. `protection`: deletion protection.
 //! - [`balancer`]: the balancer. [`internal_topics`]: the configs that the coordinators' topics must keep.
+//! - [`default_min_isr`]: how the default `min.insync.replicas` of a replicated topic is stored.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
 
 mod advertised;
@@ -16,6 +17,7 @@ pub mod balancer;
 pub mod broker;
 mod checks;
 pub mod client_metrics;
+pub mod default_min_isr;
 pub mod definition;
 pub mod describe;
 mod diskless;

@@ -10,6 +10,7 @@
 //! - `balancer`: which reassignments the cluster starts by itself.
 //! - `leaders`: elections that were asked for, and preferred leaders.
 //! - `log_election`: elections that compare the logs of the replicas.
+//! - `default_replication`: the replicas and the minimum ISR size of a topic that is created without a replication factor.
 //! - `internal_topics`: the coordinators' topics grow to their replication factor.
 //! - `deleted_topics`: which deleted topics are kept, for how long, and how they return.
 //! - `features`: feature levels rise only when all nodes support them.
@@ -18,6 +19,7 @@
 //! - `restore`: the metadata of a cluster that is restored from its bucket.
 
 pub mod balancer;
+pub mod default_replication;
 pub mod deleted_topics;
 pub mod disks;
 pub mod features;

@@ -2,8 +2,8 @@
 //!
 //! Version 1 lets the caller insist on the number of replicas (KIP-860).
 
-use jackdaw_broker_core::controller::election_defaults;
 use jackdaw_broker_core::controller::reassign::{Reassign, reassign};
+use jackdaw_broker_core::controller::{default_replication, election_defaults};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::placement;
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
@@ -33,7 +33,13 @@ impl Handler for AlterPartitionReassignmentsRequest {
         let changed = ctx.broker.blocking(|| {
             let planned = |image: &Image| reassignments(image, &self, defaults, &Prepared::default()).0;
             let prepared = handover::prepare(ctx.broker, handover::PATIENCE, planned);
-            ctx.broker.topics.change(|catalog| reassignments(catalog.image(), &self, defaults, &prepared))
+            let responses =
+                ctx.broker.topics.change(|catalog| reassignments(catalog.image(), &self, defaults, &prepared))?;
+            // A change of its own, because only one that has nothing but partitions may exceed the size of a command.
+            let names = self.topics.iter().map(|topic| topic.name.as_str()).collect();
+            ctx.broker
+                .topics
+                .change(|it| (default_replication::remove_minimums_of_shrunk(it.image(), &names), responses))
         });
         let answer = AlterPartitionReassignmentsResponse::default()
             .with_error_message(None)

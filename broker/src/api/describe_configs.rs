@@ -137,8 +137,11 @@ fn entries(broker: &Broker, resource: &DescribeConfigsResource) -> Result<Vec<En
         Some(Resource::Broker) if name.is_empty() => Ok(describe::all_brokers(&config)),
         Some(Resource::Broker) => {
             check_node(name, config.node_id, " or empty string,").map_err(invalid)?;
-            let largest = size_rule::largest_batch(&image);
-            Ok(describe::broker(&config, usize::try_from(largest).unwrap_or(usize::MAX)))
+            let cluster = describe::ClusterState {
+                largest_batch: usize::try_from(size_rule::largest_batch(&image)).unwrap_or(usize::MAX),
+                replication_factor: broker.topics.default_replication_factor(&image, &config),
+            };
+            Ok(describe::broker(&config, cluster))
         }
         Some(Resource::BrokerLogger) => match name {
             "" => Err(invalid("Broker id must not be empty".to_owned())),

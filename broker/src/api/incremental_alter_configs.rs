@@ -5,6 +5,7 @@
 use std::collections::HashSet;
 
 use jackdaw_broker_core::config::alter::{self, AlterError, Change, Kind, Settings};
+use jackdaw_broker_core::config::default_min_isr::{self, MIN_ISR};
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, client_metrics, dynamic, group, protection, topic};
 use jackdaw_broker_core::controller::size_rule::{self, SizeConflict};
 use jackdaw_broker_core::controller::tiered;
@@ -301,6 +302,12 @@ fn alter_one(ctx: &Context<'_>, resource: &ResourceChanges, mode: Mode, validate
     let changed = |kind: Kind, before: &Settings| mode.apply(kind, before, &resource.changes);
     let name = resource.name.as_str();
     match Resource::of(resource.resource_type) {
+        Some(Resource::Broker) if name.is_empty() => alter_broker(broker, name, validate_only, |before| {
+            let names_min_isr = mode == Mode::Incremental && resource.changes.iter().any(|it| it.name == MIN_ISR);
+            let mut after = changed(Kind::Broker, before)?;
+            default_min_isr::mark_for_cluster(before, &mut after, names_min_isr);
+            Ok(after)
+        }),
         Some(Resource::Broker) => alter_broker(broker, name, validate_only, |before| changed(Kind::Broker, before)),
         Some(Resource::Group) => alter_group(broker, name, validate_only, |before| changed(Kind::Group, before)),
         // AlterConfigs of old never knew loggers.
@@ -397,7 +404,8 @@ fn altered_topic(
     names::check(name).map_err(|error| Failure::with(ResponseError::InvalidTopicException, error.to_string()))?;
     let (known, none) = (image.topic(name), Settings::new());
     let before = known.map_or(&none, |topic| &topic.configs);
-    let after = mode.apply(Kind::Topic, before, &resource.changes).map_err(|error| refusal(&error))?;
+    let mut after = mode.apply(Kind::Topic, before, &resource.changes).map_err(|error| refusal(&error))?;
+    default_min_isr::keep(before, &mut after);
     topic::validate_all(name, &after, &broker.config()).map_err(|error| config(&error))?;
     let fits = size_rule::check_topic(image, name, &after);
     fits.map_err(|conflict| refusal(&breaks("max.message.bytes", &conflict)))?;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use jackdaw_broker_core::config::{Config, TopicConfig, internal_topics};
 use jackdaw_broker_core::controller::deleted_topics::{self, BestCopies, DeletedTopicError};
 use jackdaw_broker_core::controller::registration::suspects::REPORTED_AT_ONCE;
-use jackdaw_broker_core::controller::size_rule;
+use jackdaw_broker_core::controller::{default_replication, size_rule};
 use jackdaw_broker_core::metadata::catalog::{
     AddPartitions, AddPartitionsError, Catalog, CheckConfigs, CreateTopic, CreateTopicError, PRODUCER_ID_BLOCK, Rules,
 };
@@ -269,6 +269,25 @@ impl Topics {
         config: &Config,
         check_configs: &'a CheckConfigs<'a>,
     ) -> Rules<'a> {
+        let brokers = self.uncordoned_brokers(image);
+        let replication = default_replication::of_new_topics(image, config, brokers.len());
+        Rules {
+            brokers,
+            default_partitions: config.num_partitions,
+            default_replication_factor: replication.factor,
+            has_default_min_isr: replication.has_min_isr,
+            check_configs,
+            new_id: &new_topic_id,
+        }
+    }
+
+    /// The replication factor that this node, as the controller, would give a topic that is created without one.
+    pub(crate) fn default_replication_factor(&self, image: &Image, config: &Config) -> i16 {
+        default_replication::of_new_topics(image, config, self.uncordoned_brokers(image).len()).factor
+    }
+
+    /// The brokers that may get replicas of new partitions.
+    fn uncordoned_brokers<'a>(&self, image: &'a Image) -> Vec<Broker<'a>> {
         let mut brokers = jackdaw_broker_core::metadata::placement::brokers(image);
         if brokers.is_empty() {
             brokers.push(Broker { id: self.store.node_id, rack: None, state: State::Active });
@@ -279,13 +298,7 @@ impl Topics {
             false => jackdaw_broker_core::metadata::placement::is_cordoned(image, id),
         };
         brokers.retain(|broker| !is_cordoned(broker.id));
-        Rules {
-            brokers,
-            default_partitions: config.num_partitions,
-            default_replication_factor: config.default_replication_factor,
-            check_configs,
-            new_id: &new_topic_id,
-        }
+        brokers
     }
 
     /// Calls `run` under the command lock, releases the lock, and waits until the state that `run` left is published.

@@ -3,15 +3,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use jackdaw_broker_core::config::default_min_isr::{self, MIN_ISR};
 use jackdaw_broker_core::config::dynamic;
 use jackdaw_broker_core::config::{ConfigError, ConfigErrors, TopicConfig, size_rule};
+use jackdaw_broker_core::controller::default_replication;
 use jackdaw_broker_core::metadata::NotChanged;
 use jackdaw_broker_core::metadata::image::{Configs, Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
 
 use super::{AlterConfigsError, Topics};
 
-const MIN_ISR: &str = "min.insync.replicas";
+/// How many topics lose their default minimum in one change of the metadata, whose size is limited.
+const TOPICS_PER_COMMAND: usize = 1_000;
 
 /// Why settings of a broker were not changed.
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +52,14 @@ impl Topics {
                 check_min_isr(&before, &after).map_err(AlterBrokerConfigsError::Invalid)?;
             }
             self.check_change(image, broker, &after).map_err(AlterBrokerConfigsError::Invalid)?;
-            if validate_only || after == before {
+            if validate_only {
+                return Ok(());
+            }
+            // Also if nothing else changes: an earlier attempt may have committed only a part of these records.
+            let overrides_defaults = broker.is_none() && default_min_isr::is_set_for_cluster(&after);
+            let inheriting =
+                if overrides_defaults { default_replication::remove_all_minimums(image) } else { Vec::new() };
+            if after == before && inheriting.is_empty() {
                 return Ok(());
             }
             let is_other_min = broker.is_some() && before.get(MIN_ISR) != after.get(MIN_ISR);
@@ -61,7 +71,13 @@ impl Topics {
                     .map_err(|error| AlterBrokerConfigsError::Storage(error.into()))?;
             }
             let changed = Record::BrokerConfigsChanged { broker, configs: after };
-            self.store.commit(writer, vec![changed]).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))
+            self.store.commit(writer, vec![changed]).map_err(|error| AlterBrokerConfigsError::Storage(error.into()))?;
+            // Last, so that no topic has a lower minimum in between.
+            inheriting.chunks(TOPICS_PER_COMMAND).try_for_each(|records| {
+                self.store
+                    .commit(writer, records.to_vec())
+                    .map_err(|error| AlterBrokerConfigsError::Storage(error.into()))
+            })
         })
     }
 
@@ -189,8 +205,11 @@ fn of_broker(id: i32, is_away: bool, change: &Configs, errors: Vec<ConfigError>)
 /// What was set at run time for all brokers, and what for this one beside it. Of `min.insync.replicas` the cluster's holds for
 /// everybody: who is eligible is decided by it.
 pub(super) fn layers(image: &Image, broker: i32) -> (Configs, Configs) {
-    let (all, mut own) = (Configs::clone(&image.cluster_configs), own_configs(image, broker));
-    if all.contains_key(MIN_ISR) {
+    let mut all = Configs::clone(&image.cluster_configs);
+    let mut own = own_configs(image, broker);
+    if let Some(minimum) = default_min_isr::value(&all) {
+        // Clients and the log get the number, and not its stored spelling.
+        all.insert(MIN_ISR.to_owned(), minimum.to_string());
         own.remove(MIN_ISR);
     }
     (all, own)

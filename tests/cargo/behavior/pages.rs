@@ -175,6 +175,7 @@ const MEANWHILE: &[(&str, &str, &str)] = &[
     ("docs/transactions.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/reference/feature-benchmarks.md", "", "begin jackdaw-data 'jackdaw serve'"),
     ("docs/reference/alerts.md", "", "begin jackdaw-data 'jackdaw serve'"),
+    ("docs/reference/placement.md", "", "begin jackdaw-data 'jackdaw serve'; settle"),
     ("docs/reference/symptoms.md", "", "begin jackdaw-data 'jackdaw serve'; settle; jackdaw topic create orders"),
     ("docs/reference/compatibility-notes.md", "", "three_nodes; jackdaw topic create orders"),
     (

@@ -11,6 +11,7 @@ mod buffers;
 mod compaction;
 mod configs;
 mod coverage;
+mod default_replication;
 mod degraded;
 mod discarded;
 mod diskless;

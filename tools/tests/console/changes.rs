@@ -1,6 +1,6 @@
 //! The administrative changes: their previews, confirmations and errors.
 
-use jackdaw_test_support::Options;
+use jackdaw_test_support::{Cluster, Options};
 
 use super::*;
 
@@ -80,6 +80,21 @@ fn a_topic_is_created_and_altered_only_as_previewed() {
     console.confirm(path, &preview, &form).assert(200, "Altered topic");
     assert!(run(&broker, &["topic", "describe", "orders", "--json"], "").out.contains("3600000"));
     console.post(path, &form[..1]).assert(400, "a larger number");
+}
+
+#[test]
+fn a_topic_without_a_replication_factor_gets_the_clusters_default_minimum() {
+    let cluster = Cluster::start(3);
+    let mut command = Command::new(jackdaw_test_support::broker::binary());
+    let console = Console::spawn(command.args(["console", "--listen", "127.0.0.1:0", "-b", &cluster.bootstrap()]));
+    let path = "/topics/@new";
+    let form = [("name", "orders")];
+    console.confirm(path, &console.preview(path, &form), &form).assert(200, "Created topic");
+    cluster.wait_isr("orders", 0, &[1, 2, 3]);
+    let minimum = cluster.wait_for("the topic's configs", |it| {
+        it.try_jackdaw(&["config", "get", "--topic", "orders", "min.insync.replicas", "--json"]).ok()
+    });
+    assert!(minimum.contains(r#""value": "2""#), "{minimum}");
 }
 
 /// Asserts that the button of this name submits the field that the user can edit, and no copy of it.

@@ -10,7 +10,7 @@ use super::values::Values;
 pub const REQUIRED: &str = "authorizer.required";
 pub(super) const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
-const ALLOWS_UNRULED: &str = "allow.everyone.if.no.acl.found";
+pub(super) const ALLOWS_UNRULED: &str = "allow.everyone.if.no.acl.found";
 /// Kafka's class whose work is done here.
 const STANDARD: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// Those of Kafka before version 4, which kept the rules in ZooKeeper.

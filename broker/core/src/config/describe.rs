@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::authorization::ALLOWS_UNRULED;
 use super::broker::Config;
+use super::default_min_isr::{self, MIN_ISR};
 use super::definition::Def;
 use super::dynamic;
 use super::memory::scaled_default;
@@ -86,6 +88,10 @@ pub fn topic_settings(
 
 fn topic_entry(def: &'static Def, overrides: &BTreeMap<String, String>, values: &Values) -> Entry {
     let value = topic::effective(def.name, overrides, values).map(|value| def.display(&value));
+    if def.name == MIN_ISR && default_min_isr::is_in_effect(overrides) {
+        let default = Synonym { name: def.name.to_owned(), value: value.clone(), source: Source::Default };
+        return Entry::new(def.name, value, vec![default], Some(def));
+    }
     // Kafka looks through the settings of the same meaning as the first synonym, and only from that one on.
     let first = table::topic_synonyms(def.name).first();
     let mut synonyms = first.map_or_else(Vec::new, |first| broker_synonyms(first.name, values, None));
@@ -95,20 +101,43 @@ fn topic_entry(def: &'static Def, overrides: &BTreeMap<String, String>, values: 
     Entry::new(def.name, value, synonyms, Some(def))
 }
 
-/// Every setting of this broker, those of unknown name included. `largest_batch` is the largest that any broker or topic takes:
-/// what an automatic `replica.fetch.max.bytes` follows.
-pub fn broker(config: &Config, largest_batch: usize) -> Vec<Entry> {
+/// What the defaults of some broker settings depend on, besides the configuration.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusterState {
+    /// The largest batch that any broker or topic accepts, which an automatic `replica.fetch.max.bytes` follows.
+    pub largest_batch: usize,
+    /// The replication factor of a topic that is created without one.
+    pub replication_factor: i16,
+}
+
+impl Default for ClusterState {
+    fn default() -> Self {
+        ClusterState { largest_batch: 0, replication_factor: 1 }
+    }
+}
+
+/// Every setting of this broker, those of unknown name included.
+pub fn broker(config: &Config, cluster: ClusterState) -> Vec<Entry> {
     let values = &config.values;
     let known = table::broker().values().filter(|def| !def.internal).map(|def| def.name);
     let given = values.fixed.keys().chain(values.dynamic_default.keys()).chain(values.dynamic.keys());
     let names: BTreeSet<&str> = known.chain(given.map(String::as_str)).collect();
-    let automatic = config.effective_replica_fetch_max_bytes(largest_batch).to_string();
-    let entry = |name| {
+    let fetch_bytes = config.effective_replica_fetch_max_bytes(cluster.largest_batch).to_string();
+    let factor = cluster.replication_factor.to_string();
+    let entry = |name: &str| {
         let def = table::broker().get(table::base_name(name)).copied();
-        let derived = (name == REPLICA_FETCH_MAX_BYTES).then_some(automatic.as_str());
+        let derived = match name {
+            REPLICA_FETCH_MAX_BYTES => Some(fetch_bytes.as_str()),
+            "default.replication.factor" if !config.is_default_replication_factor_set => Some(factor.as_str()),
+            _ => None,
+        };
         let value = derived.or_else(|| values.given(name)).or_else(|| values.fallback(name));
         let value = value.map(|value| def.map_or_else(|| value.to_owned(), |def| def.display(value)));
-        let entry = Entry::new(name, value, broker_synonyms(name, values, derived), def);
+        let mut entry = Entry::new(name, value.clone(), broker_synonyms(name, values, derived), def);
+        // Kafka hides this setting, like any that its table lacks. `acl add` needs it to know whether an ACL can lock others out.
+        if name == ALLOWS_UNRULED {
+            entry = Entry { value, sensitive: false, ..entry };
+        }
         Entry { read_only: def.is_none_or(|def| !dynamic::is_dynamic(def)), ..entry }
     };
     names.into_iter().map(entry).collect()

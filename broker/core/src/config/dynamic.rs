@@ -125,7 +125,10 @@ impl Config {
     pub fn tied_to_dynamic(&self) -> Settings {
         let file = Values { fixed: self.values.fixed.clone(), ..Values::default() };
         let value = |name: &str| Some((name.to_owned(), file.effective(name)?.to_owned()));
-        checks::tied_to_dynamic().filter_map(value).collect()
+        // Only if the file names it: the controller must distinguish an operator's 1 from the default.
+        let min_isr =
+            self.static_min_insync_replicas.map(|it| (super::default_min_isr::MIN_ISR.to_owned(), it.to_string()));
+        checks::tied_to_dynamic().filter_map(value).chain(min_isr).collect()
     }
 
     /// This configuration with other settings made at run time: `all`, the default of all brokers,

@@ -16,7 +16,7 @@ use super::read_only::{self, ReadOnly};
 use super::record::Record;
 use super::tiered::{self, Tiered};
 use super::{NotChanged, backups, copy_ids, deleted_topics, record_versions, write_times};
-use crate::config::topic;
+use crate::config::{default_min_isr, topic};
 
 /// Producer ids handed to a broker at a time. A crash wastes at most one block.
 pub const PRODUCER_ID_BLOCK: i64 = 1000;
@@ -32,8 +32,10 @@ pub struct Rules<'a> {
     pub brokers: Vec<placement::Broker<'a>>,
     /// `num.partitions`
     pub default_partitions: i32,
-    /// `default.replication.factor`
+    /// The replication factor of a topic that is created without one.
     pub default_replication_factor: i16,
+    /// Whether such a topic gets the default minimum of two in-sync replicas.
+    pub has_default_min_isr: bool,
     /// Checks a topic's overrides; the error is the message for the client.
     pub check_configs: &'a CheckConfigs<'a>,
     /// Gives ids for new topics.
@@ -432,13 +434,16 @@ impl Catalog {
         if !nulls.is_empty() {
             return Err(CreateTopicError::NullConfigs { names: nulls });
         }
-        let configs: Configs = command
+        let mut configs: Configs = command
             .configs
             .iter()
             .filter_map(|(name, value)| Some((name.clone(), topic::stored(name, value.as_ref()?))))
             .collect();
         (rules.check_configs)(&command.name, &configs).map_err(CreateTopicError::InvalidConfig)?;
         let assignments = if command.assignments.is_empty() {
+            if command.replication_factor == -1 && rules.has_default_min_isr {
+                default_min_isr::add(&mut configs);
+            }
             self.place_new_topic(command, rules, batch)?
         } else {
             manual_assignment(command, rules, batch)?

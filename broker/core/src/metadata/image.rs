@@ -174,7 +174,7 @@ impl PartitionImage {
     }
 
     /// How many replicas it is meant to have: while it is reassigned, it has more for a time.
-    pub(super) fn replication_factor(&self) -> usize {
+    pub(crate) fn replication_factor(&self) -> usize {
         self.replicas.iter().filter(|id| !self.removing().contains(id)).count()
     }
 

@@ -6,7 +6,7 @@ use super::*;
 use crate::testing::TestBroker;
 
 fn timeout(synonyms: bool, documentation: bool) -> DescribeConfigsResourceResult {
-    let entries = describe::broker(&Config::default(), 0);
+    let entries = describe::broker(&Config::default(), describe::ClusterState::default());
     let entry = entries.into_iter().find(|entry| entry.name == "request.timeout.ms").expect("a known setting");
     wire(entry, synonyms, documentation, 4)
 }

@@ -209,7 +209,8 @@ fn the_offsets_of_a_gap_are_reported_as_lost_unless_the_topic_is_compacted() {
 fn lost_offsets_are_reported_although_their_leader_crashes_during_a_controller_outage() {
     for (start, batches) in [(50, vec![ten(50, 0)]), (0, vec![ten(0, 0), ten(50, 0)])] {
         let source = Scripted::with(&[ten(0, 0)]);
-        let mut cluster = ClusterOptions::nodes(1).and_brokers(1).set("min.insync.replicas", 1).start();
+        let options = ClusterOptions::nodes(1).and_brokers(1).set("default.replication.factor", 1);
+        let mut cluster = options.set("min.insync.replicas", 1).start();
         cluster.start_node(2);
         cluster.create_mirror(source.proxy.address(), TOPIC);
         cluster.wait_end(TOPIC, 0, 10);

@@ -20,6 +20,19 @@ fn mirror_of(source: &Scripted, end: i64) -> Cluster {
     cluster
 }
 
+#[test]
+fn mirror_of_a_topic_with_one_replica_gets_the_default_replicas_and_minimum() {
+    let source = super::support::options().start();
+    requests::create_topic(&mut source.client(), TOPIC, 1);
+    let cluster = ClusterOptions::nodes(3).start();
+    cluster.create_mirror(source.address(), TOPIC);
+    cluster.wait_isr(TOPIC, 0, &NODES);
+    let minimum = cluster.wait_for("the topic's configs", |it| {
+        it.try_jackdaw(&["config", "get", "--topic", TOPIC, "min.insync.replicas", "--json"]).ok()
+    });
+    assert!(minimum.contains(r#""value": "2""#) && minimum.contains(r#""DEFAULT_CONFIG""#), "{minimum}");
+}
+
 /// The leader, then the others in the order in which they would be elected.
 fn succession(cluster: &Cluster) -> [i32; 3] {
     let leader = cluster.leader(TOPIC, 0);

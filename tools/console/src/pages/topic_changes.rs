@@ -39,19 +39,21 @@ pub(super) async fn create(change: &mut Change) -> Applied {
     let client = change.client_with_controller().await?;
     let controller = client.controller().await?;
     let results = controller.create_topics(std::slice::from_ref(&topic), TIMEOUT_MS, true).await?;
+    // The default is only shown: a topic with an explicit replication factor would not get the default minimum ISR size.
+    let mut replication_factor = topic.replication_factor;
     for result in results {
         check_created(&result)?;
         // Only a principal that may describe the configs gets these.
         if result.num_partitions > 0 && result.replication_factor > 0 {
             topic.partitions = Some(result.num_partitions);
-            topic.replication_factor = Some(result.replication_factor);
+            replication_factor = Some(result.replication_factor);
         }
     }
     let number = |number: Option<i32>| number.map_or_else(|| DEFAULT.to_owned(), |number| number.grouped());
     let mut rows = vec![
         Row::new(&["Name", &topic.name]),
         Row::new(&["Partitions", &number(topic.partitions)]),
-        Row::new(&["Replication factor", &number(topic.replication_factor.map(i32::from))]),
+        Row::new(&["Replication factor", &number(replication_factor.map(i32::from))]),
     ];
     rows.extend(topic.configs.iter().map(|(key, value)| Row::new(&[key, &with_unit(key, value)])));
     let summary = "The cluster has validated this topic.".to_owned();

@@ -250,7 +250,7 @@ fn secrets_and_settings_of_unknown_names_are_not_shown() {
     let overrides =
         vec![("ssl.key.password".to_owned(), "hush".to_owned()), ("my.plugin.token".to_owned(), "hush".to_owned())];
     let config = Config::load(&ConfigSources { overrides, ..ConfigSources::default() }).unwrap().config;
-    let entries = broker(&config, 0);
+    let entries = broker(&config, ClusterState::default());
     for name in ["ssl.key.password", "my.plugin.token"] {
         let entry = find(&entries, name);
         assert!(entry.sensitive && entry.value.is_none(), "{entry:?}");
@@ -262,14 +262,14 @@ fn secrets_and_settings_of_unknown_names_are_not_shown() {
 
 #[test]
 fn an_automatic_replica_fetch_max_bytes_shows_what_it_follows() {
-    let entries = broker(&Config::default(), 5_000_000);
+    let entries = broker(&Config::default(), ClusterState { largest_batch: 5_000_000, ..ClusterState::default() });
     let entry = find(&entries, "replica.fetch.max.bytes");
     assert_eq!((entry.value.as_deref(), entry.source), (Some("5000000"), Source::Default));
 }
 
 #[test]
 fn what_cannot_change_at_run_time_is_read_only() {
-    let entries = broker(&Config::default(), 0);
+    let entries = broker(&Config::default(), ClusterState::default());
     for (name, read_only) in [("num.partitions", true), ("listeners", true), ("log.retention.ms", false)] {
         assert_eq!(find(&entries, name).read_only, read_only, "{name}");
     }

@@ -41,7 +41,10 @@ fn the_smallest_defaults_are_valid() {
 #[test]
 fn a_scaled_default_is_described_as_a_default_and_not_saved_for_a_restore() {
     let config = on(256, &[]);
-    let entry = describe::broker(&config, 0).into_iter().find(|entry| entry.name == GROUPS).unwrap();
+    let entry = describe::broker(&config, describe::ClusterState::default())
+        .into_iter()
+        .find(|entry| entry.name == GROUPS)
+        .unwrap();
     assert_eq!((entry.source, entry.value.as_deref()), (Source::Default, Some("33554432")));
     assert_eq!(entry.synonyms.iter().map(|it| &it.value).collect::<Vec<_>>(), [&entry.value]);
     assert_eq!(SavedSettings::of(&config), SavedSettings::of(&Config::default()));

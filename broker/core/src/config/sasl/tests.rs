@@ -226,7 +226,7 @@ fn a_configuration_prints_no_password() {
     let config = with_plain(&[("delegation.token.secret.key", "sehr geheim")]);
     assert_eq!(config.sasl.delegation_tokens.secret_key.as_ref().unwrap().reveal(), "sehr geheim");
     assert!(!format!("{config:?}").contains("geheim"));
-    let told = crate::config::describe::broker(&config, 0);
+    let told = crate::config::describe::broker(&config, crate::config::describe::ClusterState::default());
     assert!(!format!("{told:?}").contains("geheim"));
 }
 

@@ -42,7 +42,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         ReadOnly,
-        "The replication factor of a topic that is created without one.",
+        "The replication factor of a topic that is created without one. If this is unset, the topic gets a replica on \
+         each registered broker that is not cordoned, up to three. With three, its min.insync.replicas defaults to 2.",
     ),
     row(
         "leader.imbalance.check.interval.seconds",

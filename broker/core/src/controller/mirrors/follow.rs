@@ -119,10 +119,12 @@ impl Follower<'_> {
             configs.remove(remote::ENABLE);
         }
         self.fit_local_limits(&mut configs);
+        // A topic that gets the default's replicas instead of the source's also gets the default's minimum ISR size.
+        let takes_default = self.source.replication_factor < rules.default_replication_factor.unsigned_abs().into();
         let command = CreateTopic {
             name: self.source.name.clone(),
             partitions: self.partitions(),
-            replication_factor: self.replication_factor(),
+            replication_factor: if takes_default { -1 } else { self.replication_factor() },
             assignments: Vec::new(),
             configs: configs.into_iter().map(|(name, value)| (name, Some(value))).collect(),
         };

@@ -72,6 +72,7 @@ impl Site {
             brokers: placement::brokers(self.image()),
             default_partitions: 1,
             default_replication_factor: 1,
+            has_default_min_isr: false,
             check_configs: &check_configs,
             new_id: &Uuid::new_v4,
         };

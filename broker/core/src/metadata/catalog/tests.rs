@@ -36,6 +36,7 @@ impl World {
             brokers: brokers(&self.catalog),
             default_partitions: 2,
             default_replication_factor: 1,
+            has_default_min_isr: false,
             check_configs: &check,
             new_id: &new_id,
         };
@@ -66,6 +67,7 @@ impl World {
             brokers: brokers(&self.catalog),
             default_partitions: 2,
             default_replication_factor: 1,
+            has_default_min_isr: false,
             check_configs: &check,
             new_id: &Uuid::nil,
         };
