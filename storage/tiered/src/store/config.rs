@@ -170,6 +170,8 @@ impl StoreConfig {
         for (key, value) in self.http_options() {
             builder = builder.with_config(GoogleConfigKey::Client(key), value);
         }
+        // Bulk deletion needs Google's JSON API, which an endpoint may lack. All other requests use the XML API.
+        builder = builder.with_disable_bulk_delete(true);
         match builder.with_bucket_name(bucket).with_retry(self.retry()).with_http_connector(Connector).build() {
             Ok(client) => Ok(Arc::new(client)),
             // The JSON parser's message can quote the private key.

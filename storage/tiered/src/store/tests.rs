@@ -9,6 +9,9 @@ use super::{Store, StoreConfig};
 use crate::error::Error;
 use crate::mock::{Fault, MockS3, Op};
 
+/// A service account that needs no token, so its client contacts only the endpoint.
+const GOOGLE_KEY: &str = r#"{"private_key": "", "private_key_id": "", "client_email": "", "disable_oauth": true}"#;
+
 fn mock() -> (MockS3, Store) {
     let s3 = MockS3::start().unwrap();
     let store = Store::open(&s3.config()).unwrap();
@@ -62,8 +65,7 @@ async fn a_directory_behaves_like_a_bucket() {
 #[tokio::test]
 async fn google_and_azure_use_the_configured_endpoint_and_keys() {
     let s3 = MockS3::start().unwrap();
-    let google = r#"{"private_key": "", "private_key_id": "", "client_email": "", "disable_oauth": true}"#;
-    for (scheme, secret_key) in [("gs", google), ("az", "c2VjcmV0")] {
+    for (scheme, secret_key) in [("gs", GOOGLE_KEY), ("az", "c2VjcmV0")] {
         let (url, secret_key) = (format!("{scheme}://bucket/prefix"), Some(secret_key.to_owned()));
         let store = Store::open(&StoreConfig { url, secret_key, ..s3.config() }).unwrap();
         store.put(scheme, "value".into()).await.unwrap();
@@ -71,6 +73,19 @@ async fn google_and_azure_use_the_configured_endpoint_and_keys() {
         assert_eq!(store.get_range(scheme, 5, 1..3).await.unwrap(), "al");
         assert!(matches!(store.get("missing").await, Err(Error::NotFound { .. })));
     }
+}
+
+#[tokio::test]
+async fn google_objects_are_deleted_at_an_endpoint_without_the_batch_api() {
+    let s3 = MockS3::start().unwrap();
+    let secret_key = Some(GOOGLE_KEY.to_owned());
+    let store = Store::open(&StoreConfig { url: "gs://bucket/prefix".to_owned(), secret_key, ..s3.config() }).unwrap();
+    for key in ["deleted", "kept"] {
+        store.put(key, "value".into()).await.unwrap();
+    }
+    store.delete("deleted").await.unwrap();
+    store.delete("missing").await.unwrap();
+    assert!(s3.object("deleted").is_none() && s3.object("kept").is_some());
 }
 
 #[tokio::test]
