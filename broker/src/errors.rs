@@ -440,7 +440,9 @@ pub(crate) fn reassign(error: &ReassignError) -> Failure {
         ReassignError::UnknownTopic(_) | ReassignError::UnknownPartition { .. } => {
             ResponseError::UnknownTopicOrPartition
         }
-        ReassignError::Assignment(_) | ReassignError::UncleanRevert { .. } => ResponseError::InvalidReplicaAssignment,
+        ReassignError::Assignment(_) | ReassignError::Cordoned(_) | ReassignError::UncleanRevert { .. } => {
+            ResponseError::InvalidReplicaAssignment
+        }
         ReassignError::OtherFactor { .. } => ResponseError::InvalidReplicationFactor,
         ReassignError::NotInProgress => ResponseError::NoReassignmentInProgress,
     };

@@ -5,7 +5,7 @@ pub(super) mod assignors;
 pub mod backoff;
 mod kinds;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::kinds::DEAD_LETTER_TOPIC;
 use super::broker::Config;
@@ -22,6 +22,7 @@ pub use kinds::{
 
 const STANDBY_REPLICAS: &str = "streams.num.standby.replicas";
 const STREAMS_ASSIGNOR: &str = "streams.assignor.name";
+const STREAMS_TAGS: &str = "streams.rack.aware.assignment.tags";
 
 /// Where the broker's settings bound a group's: setting, lower bound, upper bound.
 const BOUNDED: &[(&str, &str, &str)] = &[
@@ -121,6 +122,12 @@ pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Re
         let enabled = assignors::STREAMS.enabled(&broker.values);
         if !enabled.iter().any(|assignor| assignor == name.trim()) {
             return Err(ConfigError::invalid(STREAMS_ASSIGNOR, name, format!("one of {}", enabled.join(", "))));
+        }
+    }
+    if let Some(tags) = overrides.get(STREAMS_TAGS) {
+        let mut seen = BTreeSet::new();
+        if !super::definition::list(tags).into_iter().all(|tag| !tag.is_empty() && seen.insert(tag)) {
+            return Err(ConfigError::invalid(STREAMS_TAGS, tags, "a list of different, non-empty tags"));
         }
     }
     if let Some(topic) = overrides.get(DEAD_LETTER_TOPIC).map(|topic| topic.trim()).filter(|topic| !topic.is_empty()) {

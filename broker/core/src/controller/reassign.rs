@@ -8,7 +8,7 @@ use crate::metadata::catalog::{AssignmentError, check_replicas};
 use crate::metadata::election::{Election, Goal, least, rules, settle};
 use crate::metadata::eligibility::may_lead_at_once;
 use crate::metadata::image::{Image, PartitionImage, TopicImage};
-use crate::metadata::placement::Broker;
+use crate::metadata::placement::{Broker, is_cordoned};
 use crate::metadata::record::{ElectionDefaults, Record};
 
 /// Why a partition is not reassigned, or goes on being.
@@ -20,6 +20,11 @@ pub enum ReassignError {
     UnknownPartition { topic: String, partition: i32 },
     #[error(transparent)]
     Assignment(#[from] AssignmentError),
+    #[error(
+        "The manual partition assignment includes broker {0}, but all its log directories are cordoned. Choose another \
+         broker, or run `jackdaw broker uncordon {0}`."
+    )]
+    Cordoned(i32),
     #[error("The replication factor is changed from {from} to {to}")]
     OtherFactor { from: usize, to: usize },
     #[error("No partition reassignment is in progress.")]
@@ -87,6 +92,10 @@ fn begin(
         missing
     };
     let (removing, adding) = (missing_in(&before.replicas, target), missing_in(target, &before.replicas));
+    // A cordoned broker may keep its replicas, so that other brokers can be drained first.
+    if let Some(&broker) = adding.iter().find(|broker| is_cordoned(image, **broker)) {
+        return Err(ReassignError::Cordoned(broker));
+    }
     // Replicas that an earlier reassignment was adding, and this one keeps, are still to come.
     let still = before.adding().iter().copied().filter(|replica| target.contains(replica));
     let mut adding: Vec<i32> = adding.into_iter().chain(still).collect();

@@ -22,6 +22,13 @@ fn a_groups_settings_stay_within_the_brokers_bounds() {
 }
 
 #[test]
+fn the_tags_of_a_streams_group_are_different_and_not_empty() {
+    for (tags, is_valid) in [("", true), ("zone, cluster", true), ("zone,,cluster", false), ("zone, zone", false)] {
+        assert_eq!(check(&[(STREAMS_TAGS, tags)]).is_ok(), is_valid, "{tags}");
+    }
+}
+
+#[test]
 fn unknown_names_and_wrong_values_are_refused() {
     assert!(check(&[("consumer.session.timeout", "1")]).unwrap_err().contains("Did you mean"));
     assert!(check(&[("share.isolation.level", "dirty")]).unwrap_err().contains("read_committed"));

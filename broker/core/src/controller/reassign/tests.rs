@@ -41,6 +41,19 @@ fn old_and_new_replicas_are_there_until_the_new_ones_are_in_sync() {
     assert!(!is_in_progress(&after));
 }
 
+/// KAFKA-20832.
+#[test]
+fn a_cordoned_broker_gets_no_new_replica_but_may_keep_one() {
+    let mut cluster = Cluster::of(4);
+    cluster.topic("elsewhere", &[&[1, 2]]);
+    cluster.topic("hosted", &[&[1, 3]]);
+    cluster.apply(&Record::BrokerCordoned { broker: 3, epoch: 3, cordoned: true });
+    assert_eq!(cluster.reassign("elsewhere", Some(&[1, 3])), Err(ReassignError::Cordoned(3)));
+    assert_eq!(cluster.reassign("hosted", Some(&[3, 4])), Ok(true));
+    cluster.apply(&Record::BrokerCordoned { broker: 3, epoch: 3, cordoned: false });
+    assert_eq!(cluster.reassign("elsewhere", Some(&[1, 3])), Ok(true));
+}
+
 #[test]
 fn a_move_does_not_wait_for_a_replica_that_was_away_before_unless_fewer_are_left() {
     let mut cluster = Cluster::of(3);
