@@ -36,22 +36,36 @@ async fn list(options: &Options) -> Result<(), CliError> {
         error => error,
     })?;
     for broker in members(&client).await?.brokers.iter().filter(|broker| !broker.fenced) {
-        let rack = broker.rack.as_deref().unwrap_or("null");
-        let node = format!("{} (id: {} rack: {rack} isFenced: false)", broker.address, broker.id);
-        match versions(&client, broker.id).await {
-            Ok(response) => print_versions(&node, response)?,
-            Err(error) => print(&format!("{node} -> ERROR: {error}"))?,
-        }
+        print_node(&bootstrap, &client, broker.id, &broker.address, broker.rack.as_deref()).await?;
     }
     Ok(())
 }
 
-async fn versions(client: &Client, node: i32) -> Result<ApiVersionsResponse, ClientError> {
+/// Prints the API versions of a broker or controller, or the error of the request.
+pub(crate) async fn print_node(
+    bootstrap: &Bootstrap,
+    client: &Client,
+    id: i32,
+    address: &str,
+    rack: Option<&str>,
+) -> Result<(), CliError> {
+    let node = format!("{address} (id: {id} rack: {} isFenced: false)", rack.unwrap_or("null"));
+    match versions(bootstrap, client, id).await {
+        Ok(response) => print_versions(&node, response),
+        Err(error) => print(&format!("{node} -> ERROR: {error}")),
+    }
+}
+
+async fn versions(bootstrap: &Bootstrap, client: &Client, node: i32) -> Result<ApiVersionsResponse, CliError> {
     // A broker lists Jackdaw's own APIs only for the software name `jackdaw`.
     let request = ApiVersionsRequest::default()
         .with_client_software_name(text(TOOL.name))
         .with_client_software_version(text(env!("CARGO_PKG_VERSION")));
-    let response = client.broker(node).await?.send(&request).await?;
+    let response = if bootstrap.is_controller {
+        bootstrap.controller(client, Some(node)).await?.ask(&request).await?
+    } else {
+        client.broker(node).await?.send(&request).await?
+    };
     ClientError::check("ApiVersions", response.error_code, None)?;
     Ok(response)
 }

@@ -1,17 +1,19 @@
 //! `kafka-cluster`.
 
-use jackdaw_client::{Client, ClientError};
+use jackdaw_client::{Client, ClientError, host_in_address};
 use jackdaw_protocol::messages::describe_cluster_response::DescribeClusterBroker;
-use jackdaw_protocol::messages::{BrokerId, UnregisterBrokerRequest};
+use jackdaw_protocol::messages::{BrokerId, UnregisterBrokerRequest, UnregisterControllerRequest};
 use jackdaw_terminal::output::{CliError, column_width};
 
 use crate::bootstrap::Bootstrap;
+use crate::broker_api_versions::print_node;
 use crate::options::{Flag, Options, Syntax, Tool, usage};
 use crate::printing::{print, print_error, talk};
 
 pub(crate) const TOOL: Tool = Tool {
     name: "kafka-cluster",
-    about: "Print the cluster id (cluster-id) or the nodes (list-endpoints), or unregister a broker (unregister)",
+    about: "Print the cluster id (cluster-id), the nodes (list-endpoints) or their APIs (api-versions), or unregister a \
+            broker (unregister) or a controller (unregister-controller)",
     syntax: Syntax::Argparse,
     flags: &[&[
         Flag::value("bootstrap-server", "HOST:PORT,...", "The brokers to connect to").or(&["b"]),
@@ -23,14 +25,19 @@ pub(crate) const TOOL: Tool = Tool {
         .or(&["C"]),
         Flag::value("command-config", "FILE", "Client properties for TLS and SASL").or(&["c"]),
         Flag::value("config", "FILE", "The deprecated name of --command-config"),
-        Flag::value("id", "ID", "The broker to unregister").or(&["i"]),
+        Flag::value("id", "ID", "The broker or controller to unregister").or(&["i"]),
         Flag::switch("include-fenced-brokers", "List fenced brokers too"),
     ]],
     run: |options| talk(run(options)),
 };
 
-const SUBCOMMANDS: &[(&str, &[&str])] =
-    &[("cluster-id", &[]), ("list-endpoints", &["include-fenced-brokers"]), ("unregister", &["id"])];
+const SUBCOMMANDS: &[(&str, &[&str])] = &[
+    ("cluster-id", &[]),
+    ("list-endpoints", &["include-fenced-brokers"]),
+    ("api-versions", &[]),
+    ("unregister", &["id"]),
+    ("unregister-controller", &["id"]),
+];
 
 async fn run(options: &Options) -> Result<(), CliError> {
     let subcommand = options.subcommand(SUBCOMMANDS)?;
@@ -39,6 +46,11 @@ async fn run(options: &Options) -> Result<(), CliError> {
         let id = options.required_parsed("id")?;
         return unregister(&bootstrap.client().await?, id).await;
     }
+    if subcommand == "unregister-controller" {
+        let id = options.required_parsed("id")?;
+        unregister_controller(&bootstrap.client().await?, id).await?;
+        return print(&format!("Controller {id} is no longer registered."));
+    }
     let include_fenced = options.has("include-fenced-brokers");
     if include_fenced && bootstrap.is_controller {
         return Err(usage("--include-fenced-brokers needs --bootstrap-server: controllers list only themselves"));
@@ -46,8 +58,18 @@ async fn run(options: &Options) -> Result<(), CliError> {
     let cluster = bootstrap.read(async |client| Ok(bootstrap.describe_cluster(&client, include_fenced).await?)).await?;
     match subcommand {
         "cluster-id" => print(&format!("Cluster ID: {}", cluster.cluster_id.as_str())),
+        "api-versions" => print_api_versions(&bootstrap, &cluster.brokers).await,
         _ => print_endpoints(&cluster.brokers, bootstrap.is_controller),
     }
+}
+
+async fn print_api_versions(bootstrap: &Bootstrap, nodes: &[DescribeClusterBroker]) -> Result<(), CliError> {
+    let client = bootstrap.client().await?;
+    for node in nodes {
+        let address = format!("{}:{}", host_in_address(&node.host), node.port);
+        print_node(bootstrap, &client, node.broker_id.0, &address, node.rack.as_deref()).await?;
+    }
+    Ok(())
 }
 
 fn print_endpoints(nodes: &[DescribeClusterBroker], are_controllers: bool) -> Result<(), CliError> {
@@ -85,4 +107,9 @@ async fn unregister(client: &Client, id: i32) -> Result<(), CliError> {
         ));
     }
     print(&format!("Broker {id} is no longer registered."))
+}
+
+pub(crate) async fn unregister_controller(client: &Client, id: i32) -> Result<(), ClientError> {
+    let response = client.any().await?.send(&UnregisterControllerRequest::default().with_controller_id(id)).await?;
+    ClientError::check(format!("controller {id}"), response.error_code, response.error_message.as_deref())
 }

@@ -91,7 +91,7 @@ pub fn dispatch(arguments: &[OsString], local_tools: &[&'static Tool]) -> Option
 }
 
 /// The release of Kafka whose tools are emulated.
-const KAFKA_VERSION: &str = "4.3.1";
+const KAFKA_VERSION: &str = "4.4.0";
 
 fn select<'a>(arguments: &'a [OsString], local_tools: &[&'static Tool]) -> Option<(&'static Tool, &'a [OsString])> {
     let find = |name: &OsStr| {

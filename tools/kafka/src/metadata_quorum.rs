@@ -27,13 +27,14 @@ const FLAGS: &[Flag] = &[
     Flag::value("controller-id", "ID", "The controller to remove; the one to add is that of --command-config")
         .or(&["i"]),
     Flag::value("controller-directory-id", "ID", "The directory id of the controller to remove").or(&["d"]),
+    Flag::switch("unregister", "Also unregister the removed controller"),
     Flag::switch("dry-run", "Only print the change of the voters"),
 ];
 
 const SUBCOMMANDS: &[(&str, &[&str])] = &[
     ("describe", &["status", "replication", "human-readable"]),
     ("add-controller", &["dry-run"]),
-    ("remove-controller", &["controller-id", "controller-directory-id", "dry-run"]),
+    ("remove-controller", &["controller-id", "controller-directory-id", "unregister", "dry-run"]),
 ];
 
 async fn run(options: &Options) -> Result<(), CliError> {

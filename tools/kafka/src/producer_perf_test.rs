@@ -12,6 +12,8 @@ use jackdaw_records::produce::input::{Chunk, Input, Line};
 use jackdaw_records::produce::transaction::Transactions;
 use jackdaw_terminal::output::CliError;
 use parking_lot::Mutex;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use tokio::sync::mpsc;
 
 use crate::client_properties::ClientProperties;
@@ -38,6 +40,9 @@ pub(crate) const TOOL: Tool = Tool {
         Flag::value("payload-file", "FILE", "Send values chosen at random from this file"),
         Flag::value("payload-delimiter", "REGEX", "The separator in --payload-file; a line feed by default"),
         Flag::switch("payload-monotonic", "Send the numbers from 0"),
+        Flag::value("key-distribution", "none|range|random", "Send no keys, or numbers in order or at random"),
+        Flag::value("record-key-range", "COUNT", "The number of different keys"),
+        Flag::value("random-seed", "SEED", "The seed of random keys and values; 0 by default"),
         Flag::several("command-property", "KEY=VALUE", "Producer properties").or(&["producer-props"]),
         Flag::value("command-config", "FILE", "Producer properties").or(&["producer.config"]),
         Flag::value("transactional-id", "ID", "Produce in transactions with this id"),
@@ -73,7 +78,7 @@ async fn run(options: &Options) -> Result<(), CliError> {
     if properties.get("transactional.id").is_some() && settings.acks != -1 {
         return Err(usage(format!("Transactions need acks=all, but acks is {}", settings.acks)));
     }
-    let payload = Payload::new(options)?;
+    let records = Records::new(options)?;
     if warmup > 0 {
         print(&format!(
             "Warmup first {warmup} records. Steady state results will print after the complete test summary."
@@ -91,7 +96,7 @@ async fn run(options: &Options) -> Result<(), CliError> {
     let (observed, generated) = (Arc::clone(&meter), Arc::clone(&meter));
     settings.observer = Some(Arc::new(move |numbers: &[u64]| observed.lock().acknowledged(numbers)));
     let (sender, chunks) = mpsc::channel(1);
-    std::thread::spawn(move || generate(&payload, count, throughput, &generated, &sender));
+    std::thread::spawn(move || generate(records, count, throughput, &generated, &sender));
     let written = batches::write(&client, topic, settings, chunks, &ProgressBar::hidden()).await;
     let summaries = meter.lock().statistics.summaries(Instant::now());
     summaries.iter().try_for_each(|line| print(line))?;
@@ -105,6 +110,65 @@ fn positive(options: &Options, flag: &str) -> Result<Option<u64>, CliError> {
     match options.parsed::<i64>(flag)? {
         Some(..=0) => Err(usage(format!("--{flag} should be greater than zero."))),
         number => Ok(number.map(i64::unsigned_abs)),
+    }
+}
+
+/// Generates the keys and values of the records.
+struct Records {
+    keys: Keys,
+    payload: Payload,
+    random: StdRng,
+}
+
+impl Records {
+    fn new(options: &Options) -> Result<Records, CliError> {
+        let seed = options.parsed::<i64>("random-seed")?.unwrap_or(0);
+        let random = StdRng::seed_from_u64(seed.cast_unsigned());
+        Ok(Records { keys: Keys::new(options)?, payload: Payload::new(options)?, random })
+    }
+
+    fn key(&mut self, index: u64) -> Option<Vec<u8>> {
+        let number = match self.keys {
+            Keys::None => return None,
+            Keys::InOrder(count) => index % count,
+            Keys::Random(count) => self.random.random_range(0..count),
+        };
+        Some(number.to_string().into_bytes())
+    }
+
+    fn value(&mut self, index: u64) -> Vec<u8> {
+        match &self.payload {
+            Payload::Random(size) => {
+                let mut value = vec![0_u8; *size];
+                self.random.fill(&mut value[..]);
+                value.iter_mut().for_each(|byte| *byte = b'A' + *byte % 26);
+                value
+            }
+            Payload::OneOf(values) => values[self.random.random_range(0..values.len())].clone().into_bytes(),
+            Payload::Monotonic => index.to_string().into_bytes(),
+        }
+    }
+}
+
+/// The keys of the records: the numbers below a count, which is positive.
+enum Keys {
+    None,
+    InOrder(u64),
+    Random(u64),
+}
+
+impl Keys {
+    fn new(options: &Options) -> Result<Keys, CliError> {
+        match (options.value("key-distribution")?.unwrap_or("none"), positive(options, "record-key-range")?) {
+            ("none", None) => Ok(Keys::None),
+            ("range", Some(count)) => Ok(Keys::InOrder(count)),
+            ("random", Some(count)) => Ok(Keys::Random(count)),
+            ("none", Some(_)) => Err(usage("--record-key-range needs --key-distribution range or random")),
+            (name @ ("range" | "random"), None) => {
+                Err(usage(format!("--key-distribution {name} needs --record-key-range")))
+            }
+            (name, _) => Err(usage(format!("--key-distribution is {name}, but must be none, range or random"))),
+        }
     }
 }
 
@@ -146,19 +210,6 @@ impl Payload {
         print(&format!("Number of records read: {}", values.len()))?;
         Ok(Payload::OneOf(values))
     }
-
-    fn value(&self, index: u64) -> Vec<u8> {
-        match self {
-            Payload::Random(size) => {
-                let mut value = vec![0_u8; *size];
-                rand::fill(&mut value[..]);
-                value.iter_mut().for_each(|byte| *byte = b'A' + *byte % 26);
-                value
-            }
-            Payload::OneOf(values) => values[rand::random_range(0..values.len())].clone().into_bytes(),
-            Payload::Monotonic => index.to_string().into_bytes(),
-        }
-    }
 }
 
 /// Times each record from its generation to its acknowledgment.
@@ -185,7 +236,7 @@ impl Meter {
 
 /// Generates `count` records, numbered from 1, at `throughput` per second unless that is negative.
 fn generate(
-    payload: &Payload,
+    mut records: Records,
     count: u64,
     throughput: f64,
     meter: &Mutex<Meter>,
@@ -201,11 +252,12 @@ fn generate(
         }
         let (mut lines, mut sizes, mut bytes) = (Vec::new(), Vec::new(), 0);
         while sent < due && bytes < CHUNK_BYTES {
-            let value = payload.value(sent);
+            let key = records.key(sent);
+            let value = records.value(sent);
             sent += 1;
             bytes += value.len() + RECORD_OVERHEAD;
             sizes.push((sent, value.len()));
-            lines.push(Line { number: sent, parsed: Ok(Input { value: Some(value), ..Input::default() }) });
+            lines.push(Line { number: sent, parsed: Ok(Input { key, value: Some(value), ..Input::default() }) });
         }
         let now = Instant::now();
         meter.lock().in_flight.extend(sizes.into_iter().map(|(number, size)| (number, (now, size))));

@@ -34,7 +34,7 @@ pub(super) const TOOL: Tool = Tool {
     run,
 };
 
-const METADATA_VERSION: &str = "4.3-IV0";
+const METADATA_VERSION: &str = "4.4-IV2";
 const SALT_BYTES: usize = 32;
 
 fn run(options: &Options) -> ExitCode {

@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 use super::endpoint;
 use crate::bootstrap::Bootstrap;
+use crate::cluster::unregister_controller;
 use crate::options::{Options, usage};
 use crate::printing::{joined, print};
 
@@ -129,5 +130,15 @@ pub(super) async fn remove(bootstrap: &Bootstrap, options: &Options) -> Result<(
         send_remove_voter(&bootstrap.client().await?, &request).await?;
         "Removed"
     };
-    print(&format!("{verb}  KRaft controller {id} with directory id {}", id_text(directory)))
+    print(&format!("{verb} KRaft controller {id} with directory id {}", id_text(directory)))?;
+    if !options.has("unregister") {
+        return Ok(());
+    }
+    let verb = if options.has("dry-run") {
+        "DRY RUN of unregistering"
+    } else {
+        unregister_controller(&bootstrap.client().await?, id).await?;
+        "Unregistered"
+    };
+    print(&format!("{verb} KRaft controller {id}"))
 }

@@ -1,4 +1,4 @@
-//! The records of Kafka's internal topics, release 4.3, each as `number name flexible-from fields`; see `super` for how
+//! The records of Kafka's internal topics, release 4.4, each as `number name flexible-from fields`; see `super` for how
 //! fields are written. The facts are those of Kafka's message definitions.
 
 /// `__cluster_metadata`, by the type in a record's frame.
@@ -29,6 +29,7 @@ pub(super) const METADATA: &[&str] = &[
     "26 RemoveDelegationTokenRecord 0 tokenId:string",
     "27 RegisterControllerRecord 0 controllerId:int32 incarnationId:uuid zkMigrationReady:bool endPoints:[]{name:string host:string port:uint16 securityProtocol:int16} features:[]{name:string minSupportedVersion:int16 maxSupportedVersion:int16}",
     "28 ClearElrRecord 0 topicName:string",
+    "29 UnregisterControllerRecord 0 controllerId:int32",
 ];
 
 /// `@metadata` of Kafka 2.8, the preview of KRaft: frame version 0, and mostly without compact lengths.
@@ -84,7 +85,7 @@ pub(super) const OFFSETS: &[&str] = &[
     "16 ConsumerGroupRegularExpressionKey - groupId:string regularExpression:string",
     "16 ConsumerGroupRegularExpressionValue 0 topics:[]string version:int64 timestamp:int64",
     "17 StreamsGroupMetadataKey - groupId:string",
-    "17 StreamsGroupMetadataValue 0 epoch:int32 metadataHash:int64 validatedTopologyEpoch:int32@0 lastAssignmentConfigs:[]{key:string value:string}@1",
+    "17 StreamsGroupMetadataValue 0 epoch:int32 metadataHash:int64 validatedTopologyEpoch:int32@0 lastAssignmentConfigs:[]{key:string value:string}@1 storedDescriptionTopologyEpoch:int32@2 failedDescriptionTopologyEpoch:int32@3",
     "19 StreamsGroupMemberMetadataKey - groupId:string memberId:string",
     "19 StreamsGroupMemberMetadataValue 0 instanceId:string rackId:string clientId:string clientHost:string rebalanceTimeoutMs:int32 topologyEpoch:int32 processId:string userEndpoint:{host:string port:uint16}? clientTags:[]{key:string value:string}",
     "20 StreamsGroupTargetAssignmentMetadataKey - groupId:string",

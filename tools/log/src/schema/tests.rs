@@ -45,6 +45,13 @@ fn a_committed_offset_is_read_at_each_version() {
 }
 
 #[test]
+fn the_unregistration_of_a_controller_is_read() {
+    let record = metadata(&[1, 29, 0, 0, 0, 0, 7, 0]).unwrap();
+    assert_eq!(record.name, "UnregisterControllerRecord");
+    assert_eq!(Value::Object(record.fields), json!({"controllerId": 7}));
+}
+
+#[test]
 fn a_metadata_record_is_read_in_both_frames() {
     let mut topic = vec![1, 2, 0, 3, b't', b'a'];
     topic.extend_from_slice(Uuid::from_u128(1).as_bytes());
