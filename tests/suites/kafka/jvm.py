@@ -6,6 +6,7 @@ import socket
 import subprocess
 import tempfile
 from pathlib import Path
+from typing import NamedTuple
 
 from results import Target
 
@@ -13,6 +14,13 @@ HERE = Path(__file__).resolve().parent
 # Below the ephemeral ports, so that no client takes the port of a stopped node.
 FIRST_PORT = 20000
 OPENED = ["io", "lang", "nio", "nio.file", "text", "time", "util", "util.concurrent", "util.regex", "util.stream"]
+
+
+class Batch(NamedTuple):
+    """The tests of one JVM, which has the jars of one release of Kafka."""
+
+    release: str
+    targets: list[Target]
 
 
 def isolation() -> list[str]:
@@ -27,7 +35,7 @@ def isolation() -> list[str]:
     return ["setpriv", "--pdeathsig", "KILL", *unshare, "sh", "-ec", 'ip link set lo up; exec "$@"', "sh"]
 
 
-def run(batches: list[list[Target]], jvms: int, out: Path, lanes: int, limit: int, reference: bool) -> None:
+def run(batches: list[Batch], jvms: int, out: Path, lanes: int, limit: int, reference: bool) -> None:
     """Runs each batch in a JVM, `jvms` at a time. They append to results.tsv in `out`; missing rows fail the run."""
     root = out / "scratch"
     shutil.rmtree(root, ignore_errors=True)
@@ -49,10 +57,9 @@ def run(batches: list[list[Target]], jvms: int, out: Path, lanes: int, limit: in
         shutil.rmtree(root, ignore_errors=True)
 
 
-def start(
-    targets: list[Target], scratch: Path, out: Path, lanes: int, limit: int, reference: bool
-) -> subprocess.Popen[bytes]:
-    jars, classes = Path(os.environ["SUITE_JARS"]), Path(os.environ["SUITE_CLASSES"])
+def start(batch: Batch, scratch: Path, out: Path, lanes: int, limit: int, reference: bool) -> subprocess.Popen[bytes]:
+    jars = Path(os.environ["SUITE_JARS"]) / batch.release
+    classes = Path(os.environ["SUITE_CLASSES"]) / batch.release
     class_path = [classes / "runner", HERE / "runner", *sorted(jars.glob("*.jar"))]
     if not reference:
         class_path.insert(0, classes / "glue")
@@ -80,7 +87,7 @@ def start(
         "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
         *(f"-D{key}={value}" for key, value in properties.items()),
         "jackdaw.runner.Runner",
-        *map(str, targets),
+        *map(str, batch.targets),
     ]
     (scratch / "hosts").write_text(f"127.0.0.1 localhost {socket.gethostname()}\n")
     environment = os.environ | {"CLASSPATH": ":".join(map(str, class_path))}

@@ -2,6 +2,7 @@
 
 import argparse
 import hashlib
+import itertools
 import os
 import shutil
 import signal
@@ -23,6 +24,7 @@ def table(name: str) -> list[list[str]]:
 
 CLASSES = table("classes.txt")
 SLOW = {cls for cls, *groups in CLASSES if "slow" in groups}
+RELEASES = {cls: release for cls, _, release, *_ in CLASSES}
 
 
 def select(name: str) -> list[Target]:
@@ -51,7 +53,7 @@ def failures_of(file: Path) -> list[Target]:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/suites/kafka/run", description=__doc__)
     add = parser.add_argument
-    add("names", nargs="*", metavar="NAME", help="all, quick, a group of classes.txt, CLASS or CLASS#METHOD")
+    add("names", nargs="*", metavar="NAME", help="all, quick, a group or a release of classes.txt, CLASS or CLASS#METHOD")
     add("--out", type=Path, metavar="DIR", help="the directory for results; if it has some, the run resumes")
     add("--failures-of", type=Path, metavar="FILE", help="select the methods that failed in this results.tsv")
     add("--lanes", type=int, default=4, metavar="N", help="tests that run concurrently in a JVM (4)")
@@ -86,12 +88,13 @@ def check_binary(options: argparse.Namespace) -> None:
 def run(targets: list[Target], jvms: int, lanes: int, options: argparse.Namespace) -> None:
     classes = list(dict.fromkeys(target.cls for target in targets))
     slow, others = [cls for cls in classes if cls in SLOW], [cls for cls in classes if cls not in SLOW]
-    chunks = [others[first : first + CLASSES_PER_JVM] for first in range(0, len(others), CLASSES_PER_JVM)]
+    by_release = itertools.groupby(sorted(others, key=RELEASES.__getitem__), RELEASES.__getitem__)
+    chunks = [list(chunk) for _, same in by_release for chunk in itertools.batched(same, CLASSES_PER_JVM, strict=False)]
     # They mostly wait, so they are spread over the run.
     step = len(chunks) // (len(slow) + 1) + 1
     for position, cls in enumerate(slow):
         chunks.insert(position * step, [cls])
-    batches = [[target for target in targets if target.cls in chunk] for chunk in chunks]
+    batches = [jvm.Batch(RELEASES[chunk[0]], [target for target in targets if target.cls in chunk]) for chunk in chunks]
     jvm.run(batches, jvms, options.out, lanes, options.limit, options.reference)
 
 

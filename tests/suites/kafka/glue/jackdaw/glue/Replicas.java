@@ -9,7 +9,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.stream.Collectors;
 import kafka.cluster.Partition;
-import kafka.log.LogManager;
+import kafka.server.ReleaseBroker;
 import kafka.server.ReplicaManager;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
@@ -35,7 +35,7 @@ public final class Replicas extends View {
     super(node);
   }
 
-  private List<File> logDirs() {
+  public List<File> logDirs() {
     return node.shared.brokerConfig().logDirs().stream()
         .map(dir -> new File(dir).getAbsoluteFile())
         .toList();
@@ -170,17 +170,11 @@ public final class Replicas extends View {
         .build();
   }
 
-  public LogManager logManager() {
-    return stub(LogManager.class)
-        .on(
-            "getLog",
-            a -> {
-              if ((Boolean) a[1]) throw new NotApplicable(node.lane, "needs a future log");
-              return log((TopicPartition) a[0]);
-            })
-        .on("getLog$default$2", a -> false)
-        .on("liveLogDirs", a -> CollectionConverters.asScala(logDirs()).toList())
-        .build();
+  /** The log that LogManager.getLog returns for these arguments, or null. */
+  public UnifiedLog getLog(Object[] arguments) {
+    if (arguments.length > 1 && (Boolean) arguments[1])
+      throw new NotApplicable(node.lane, "needs a future log");
+    return log((TopicPartition) arguments[0]).getOrElse(() -> null);
   }
 
   private Option<Partition> onlinePartition(TopicPartition tp) {
@@ -210,7 +204,7 @@ public final class Replicas extends View {
         .on("localLog", a -> log((TopicPartition) a[0]))
         .on("localLogOrException", a -> log((TopicPartition) a[0]).get())
         .on("getLog", a -> log((TopicPartition) a[0]))
-        .on("logManager", a -> logManager())
+        .on("logManager", a -> ReleaseBroker.logManagerOf(node))
         .on("metadataCache", a -> node.metadata.metadataCache())
         .build();
   }

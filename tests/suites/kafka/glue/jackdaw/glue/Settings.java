@@ -118,11 +118,6 @@ final class Settings {
     // These plugins would fail startup. Without them, the tests that do not depend on them still
     // run.
     all.entrySet().removeIf(e -> e.getKey().matches(OMITTED_PLUGINS) && isTestClass(e.getValue()));
-    // The tests are those of Kafka 4.3, which does not require these claims yet.
-    if (given.keySet().stream().anyMatch(key -> key.endsWith(".jwks.endpoint.url"))) {
-      for (String claim : List.of("audience", "issuer"))
-        all.putIfAbsent("sasl.oauthbearer.allow.unverified." + claim, "true");
-    }
     // The size rule would fail startup. Without the setting, the rest of the test still runs.
     if (Long.parseLong(all.getOrDefault("replica.fetch.max.bytes", "2147483647"))
         < Long.parseLong(all.getOrDefault("message.max.bytes", "1048576"))) {
@@ -232,7 +227,7 @@ final class Settings {
   private static boolean isTestClass(String name) {
     if (!name.matches("(kafka|org)\\.[\\w.$]+")) return false;
     Object source = Settings.class.getClassLoader().getResource(name.replace('.', '/') + ".class");
-    return source != null && source.toString().contains("-test.jar");
+    return source != null && source.toString().matches(".*-test(-fixtures)?\\.jar.*");
   }
 
   private static Map<String, Address> addresses(String value) {

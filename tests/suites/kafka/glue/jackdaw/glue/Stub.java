@@ -20,8 +20,8 @@ import org.objenesis.ObjenesisHelper;
  * An object of one of Kafka's broker classes that has only the given methods. Any other makes the
  * test not applicable.
  */
-final class Stub<T> {
-  interface Answer {
+public final class Stub<T> {
+  public interface Answer {
     Object to(Object[] arguments) throws Exception;
   }
 
@@ -31,17 +31,17 @@ final class Stub<T> {
   private final Class<T> type;
   private final Map<String, Answer> answers = new HashMap<>();
 
-  Stub(Lane lane, Class<T> type) {
+  public Stub(Lane lane, Class<T> type) {
     this.lane = lane;
     this.type = type;
   }
 
-  Stub<T> on(String method, Answer answer) {
+  public Stub<T> on(String method, Answer answer) {
     answers.put(method, answer);
     return this;
   }
 
-  T build() {
+  public T build() {
     Class<?> subclass =
         SUBCLASSES.computeIfAbsent(
             type,

@@ -6,7 +6,6 @@ import jackdaw.runner.NotApplicable;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import kafka.log.LogManager;
 import kafka.network.SocketServer;
 import kafka.raft.KafkaRaftManager;
 import org.apache.kafka.common.internals.Plugin;
@@ -33,7 +32,7 @@ import scala.Option;
  * Replaces Kafka's broker with a Jackdaw process. A test that calls a method that is missing here
  * is not applicable.
  */
-public class BrokerServer implements KafkaBroker {
+public class BrokerServer extends ReleaseBroker implements KafkaBroker {
   private final SharedServer shared;
   private final Node node;
   private final KafkaConfig config;
@@ -58,6 +57,11 @@ public class BrokerServer implements KafkaBroker {
         };
     shared.loader_$eq(node.metadata.loader());
     shared.raftManager_$eq((KafkaRaftManager) node.metadata.raftManager());
+  }
+
+  @Override
+  Node node() {
+    return node;
   }
 
   public void startup() {
@@ -109,10 +113,6 @@ public class BrokerServer implements KafkaBroker {
     return node.metadata.apis();
   }
 
-  public LogManager logManager() {
-    return node.replicas.logManager();
-  }
-
   public ReplicaManager replicaManager() {
     return node.replicas.replicaManager();
   }
@@ -151,10 +151,6 @@ public class BrokerServer implements KafkaBroker {
 
   public BrokerTopicStats brokerTopicStats() {
     throw lacks("brokerTopicStats");
-  }
-
-  public QuotaFactory.QuotaManagers quotaManagers() {
-    throw lacks("quotaManagers");
   }
 
   public KafkaRequestHandlerPool dataPlaneRequestHandlerPool() {

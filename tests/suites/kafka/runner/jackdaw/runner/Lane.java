@@ -5,7 +5,7 @@ import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
-import org.apache.kafka.common.utils.Exit;
+import java.util.function.BiConsumer;
 
 /**
  * What belongs to one running test and the threads that it starts, so that several tests can share
@@ -33,8 +33,8 @@ public final class Lane {
   /** A node panicked or exited by itself. It fails the test. */
   public volatile String crash;
 
-  public volatile Exit.Procedure exit;
-  public volatile Exit.Procedure halt;
+  public volatile BiConsumer<Integer, String> exit;
+  public volatile BiConsumer<Integer, String> halt;
   public volatile String jaasFile;
 
   final ByteArrayOutputStream printed =
