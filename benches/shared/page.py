@@ -8,7 +8,7 @@ from statistics import median, mode
 from typing import NamedTuple
 
 from cpu_usage import IDLE_COMPILER_PERCENT
-from parts import Results, hardware, origins
+from parts import Results, hardware, kafka_name, origins
 from rounds import compared, medians, with_range
 from runner import PROGRAMS, QUICK, ROOT, number
 
@@ -134,8 +134,8 @@ def broker_samples(results: Results, wanted: Sequence[Row] = BROKER) -> list[Mea
     return [(row, [samples(row, system) for system in row.systems]) for row in wanted]
 
 
-def table(measured: Sequence[Measured]) -> list[str]:
-    lines, previous = ["| workload | metric | Jackdaw | Kafka 4.3.1 |", "|---|---|--:|--:|"], ""
+def table(results: Results, measured: Sequence[Measured]) -> list[str]:
+    lines, previous = [f"| workload | metric | Jackdaw | {kafka_name(results)} |", "|---|---|--:|--:|"], ""
     for row, samples in measured:
         if any(samples):
             cells = [with_range([value * row.scale for value in values]) for values in samples]
@@ -165,7 +165,7 @@ def broker(results: Results) -> str:
     parts = [row.part for row in BROKER + BASELINES if row.part in results["runs"]]
     runs = {part: origin(results.get("remeasured", {}).get(part, results)) for part in parts}
     usual = mode(runs.values())
-    lines = [*table(broker_samples(results)), *baselines(results), f"- {usual}."]
+    lines = [*table(results, broker_samples(results)), *baselines(results), f"- {usual}."]
     for other in dict.fromkeys(run for run in runs.values() if run != usual):
         names = "; ".join(f"`{name}`" for name, run in runs.items() if run == other)
         lines.append(f"- Measured separately ({names}): {other}.")
@@ -185,7 +185,7 @@ def by_part(results: Results, wanted: Sequence[Row]) -> str:
     found, measured = results["found"], part_samples(results, wanted)
     parts = dict.fromkeys(row.part for row in wanted if row.part in found)
     failures = [f"- Failed: {failure}" for failure in results.get("failed", [])]
-    return "\n".join([*table(measured), *origins(results, parts, sampled=["failover"]), *failures]) + "\n"
+    return "\n".join([*table(results, measured), *origins(results, parts, sampled=["failover"]), *failures]) + "\n"
 
 
 def storage(results: Results) -> str:
@@ -252,7 +252,7 @@ def production(results: Results) -> str:
         (row, [ours, theirs if kafka_is_comparable(results, row.part) else []])
         for row, (ours, theirs) in part_samples(results, wanted)
     ]
-    lines = [*table(measured), f"- {hardware(results['machine'])}; {duration}."]
+    lines = [*table(results, measured), f"- {hardware(results['machine'])}; {duration}."]
     for part, title in parts:
         for system, samples in results["found"][part].items():
             if "offered" in samples and (remark := overload(medians(samples))):
@@ -269,7 +269,7 @@ def chart(results: Results) -> str:
     ]
     left, top, step = 290, 40, 26
     full = 360 / max([1, *(share for _, share in shares)])
-    title = "Jackdaw's CPU time for the same work (Kafka 4.3.1 = 100 %, lower is better)"
+    title = f"Jackdaw's CPU time for the same work ({kafka_name(results)} = 100 %, lower is better)"
     height = top + step * len(shares)
     lines = [
         (

@@ -28,6 +28,16 @@ def hardware(machine: dict[str, Any]) -> str:
     return f"{machine['cores']} cores ({machine['cpu']}), {machine['memory_gib']} GiB, Linux {kernel}{commit}"
 
 
+def kafka_name(results: Results) -> str:
+    """Kafka with the release that was measured, which for saved results may be older than the current peer."""
+    if "machines" in results:
+        machines = list(results["machines"].values())
+    else:
+        runs = [results.get("remeasured", {}).get(workload, results) for workload in results.get("runs", {})]
+        machines = [run["machine"] for run in runs or [results]]
+    return f"Kafka {' and '.join(sorted({machine['kafka'] for machine in machines}))}"
+
+
 def origins(results: Results, parts: Collection[str], sampled: Collection[str] = ()) -> list[str]:
     """A line for each machine, with its parts and their rounds. The cells of those that are `sampled` have their own counts."""
     by_machine: dict[str, list[str]] = {}

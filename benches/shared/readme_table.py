@@ -8,7 +8,7 @@ import re
 from statistics import median
 
 import page
-from parts import Results
+from parts import Results, kafka_name
 from runner import PROGRAMS, ROOT
 
 README = ROOT / "README.md"
@@ -66,7 +66,7 @@ def many_partitions(published: str) -> list[str]:
 
 def saved_table() -> str:
     broker, cluster = (json.loads(path.read_text()) for path in (BROKER_RESULTS, CLUSTER_RESULTS))
-    first = ["| one warm broker | Jackdaw | Kafka 4.3.1 |", "|---|--:|--:|", *one_broker(broker)]
+    first = [f"| one warm broker | Jackdaw | {kafka_name(broker)} |", "|---|--:|--:|", *one_broker(broker)]
     second = ["| three replicas, records with keys | durable against unsynced |", "|---|--:|"]
     return "\n".join([*first, "", *second, *highest_rate(cluster), *many_partitions(page.PAGE.read_text())]) + "\n"
 

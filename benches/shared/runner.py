@@ -15,7 +15,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / "benches" / "programs"
 PEER = str(ROOT / "benches" / "peers" / "kafka")
 CLIENTS = Path(os.environ.get("CLIENTS_HOME", Path.home() / ".cache" / "clients"))
-CONFLUENT = "confluent-kafka==2.16.2"
+KAFKA_VERSION = (ROOT / "benches" / "peers" / "kafka-version").read_text().strip()
+CONFLUENT = "confluent-kafka==2.17.0"
 
 
 # The files of a topic that was deleted are gone by then.
@@ -123,6 +124,7 @@ def machine() -> dict[str, Any]:
         "kernel": platform.release(),
         "dirty_expire_s": dirty_expire_seconds(),
         "commit": commit.strip(),
+        "kafka": KAFKA_VERSION,
         "date": f"{datetime.datetime.now():%Y-%m-%d %H:%M}",
     }
 

@@ -81,19 +81,19 @@ can_run() { # CHECK: of the gate, with the packages that are absent
 cannot() { echo "$1" >&2; give_up; }
 
 installers() { # PART [NAME...]: a command a line; each does nothing where it was done before
-  local name words part=$1 tools='tests/clients/java/tool 4.3.1 install'
+  local name words part=$1 tools='tests/clients/java/tool install'
   shift
   case $part in
     rows) for name; do read -ra words <<<"$name"; installers "${words[@]:1}"; done ;;
     cargo)
       for name; do
         case $name in
-          dump_log | pages) printf '%s\n' "$tools" 'benches/peers/kafka install 4.3.1' ;;
+          dump_log | pages) printf '%s\n' "$tools" 'benches/peers/kafka install' ;;
           kafka | zookeeper) installers "$name" ;;
           cluster) echo tests/clients/seaweedfs ;;
         esac
       done ;;
-    kafka) printf '%s\n' "$tools" 'benches/peers/kafka install '{4.3.1,3.9.1,2.8.2} ;;
+    kafka) printf '%s\n' "$tools" 'benches/peers/kafka install'{,' 3.9.1',' 2.8.2'} ;;
     zookeeper) printf '%s\n' 'tests/clients/zookeeper install' 'benches/peers/kafka install 2.8.2' ;;
     clients)
       (($#)) || mapfile -t names < <(default_clients)
@@ -105,7 +105,7 @@ installers() { # PART [NAME...]: a command a line; each does nothing where it wa
       (($#)) || mapfile -t names < <(names clients secure)
       for name in "${@:-${names[@]}}"; do echo "tests/clients/$name/secure install"; done ;;
     misuse | real-data) echo "tests/$part/run install" ;;
-    benchmarks) printf '%s\n' 'benches/peers/kafka install 4.3.1' 'tests/clients/confluent-kafka/run install' ;;
+    benchmarks) printf '%s\n' 'benches/peers/kafka install' 'tests/clients/confluent-kafka/run install' ;;
     scenarios) for name in "${@:-default}"; do scenario_installers "$name"; done ;;
     examples)
       for name in ${*:-$(all_examples)}; do echo "tests/examples/run $name install"; done ;;
@@ -135,16 +135,16 @@ scenario_installers() { # NAME
     schema-registry) echo 'tests/scenarios/schema-registry install' ;;
     avro-verdicts) echo 'tests/clients/avro/verdicts install' ;;
     first-mirror-maker) echo 'benches/peers/kafka install 2.8.2' ;;
-    migration) echo 'benches/peers/kafka install 4.3.1' ;;
-    migration-from-2.8) printf '%s\n' 'benches/peers/kafka install '{4.3.1,2.8.2} ;;
-    client-telemetry) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka ;;
-    gray-failures*) echo 'tests/clients/java/tool 4.3.1 install'; installers clients confluent-kafka kafkajs ;;
+    migration) echo 'benches/peers/kafka install' ;;
+    migration-from-2.8) printf '%s\n' 'benches/peers/kafka install'{,' 2.8.2'} ;;
+    client-telemetry) echo 'tests/clients/java/tool install'; installers clients confluent-kafka ;;
+    gray-failures*) echo 'tests/clients/java/tool install'; installers clients confluent-kafka kafkajs ;;
     production-day*) installers clients confluent-kafka ;;
     handover) printf 'tests/clients/%s/defaults install\n' sarama-1.63.0 kafka-python-{1.4.7,3.0.13} ;;
     producer-per-message) installers clients kafka-python-1.3.1 ;;
-    emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool 4.3.1 install' ;;
-    streams-restore*) printf 'tests/clients/%s install\n' streams-and-connect-4.3.1/workload 'java/tool 4.3.1' ;;
-    group-tools) printf '%s\n' 'tests/clients/java/tool 4.3.1 install' 'benches/peers/kafka install 4.3.1' ;;
+    emulated-tools | tiered-history | undelete) echo 'tests/clients/java/tool install' ;;
+    streams-restore*) printf 'tests/clients/%s install\n' streams-and-connect-4.3.1/workload java/tool ;;
+    group-tools) printf '%s\n' 'tests/clients/java/tool install' 'benches/peers/kafka install' ;;
     rolling-upgrade*)
       echo "tests/scenarios/released-build${1#rolling-upgrade}" | tr + ' '
       printf 'tests/clients/%s/workload install\n' java-4.3.1 confluent-kafka franz-go ;;
@@ -152,7 +152,7 @@ scenario_installers() { # NAME
       printf 'tests/clients/%s/workload install\n' java-4.4.0 streams-4.4.0 streams-and-connect-4.3.1 confluent-kafka franz-go ;;
     *)
       for name in console handover kerberos schema-registry avro-verdicts; do scenario_installers "$name"; done
-      echo 'tests/clients/java/tool 4.3.1 install'
+      echo 'tests/clients/java/tool install'
       for name in $(names clients workload | except "${soak_clients[@]}" streams-4.4.0); do echo "tests/clients/$name/workload install"; done
       for name in $(names clients | except "${old_clients[@]}" "${soak_clients[@]}"); do installers clients "$name"; done ;;
   esac

@@ -2,6 +2,7 @@
 
 import statistics
 
+from parts import kafka_name
 from rows import ROWS
 from runner import number
 
@@ -132,7 +133,7 @@ def markdown(results):
         f"{m['cores']} cores ({m['cpu']}), {m['memory_gib']} GiB, Linux {m['kernel']};"
         f" {results['rounds']} rounds. Cells are best / median.",
         "",
-        "| workload | metric | Kafka 4.3.1 | Jackdaw | baseline |",
+        f"| workload | metric | {kafka_name(results)} | Jackdaw | baseline |",
         "|---|---|---|---|---|",
     ]
     for row in ROWS:

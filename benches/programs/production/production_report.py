@@ -3,7 +3,7 @@
 from statistics import median
 
 from page import PRODUCTION_METRICS, production_parts
-from parts import Results
+from parts import Results, kafka_name
 from runner import number
 
 RATES = [100, 1000, 10_000]
@@ -39,7 +39,7 @@ def markdown(results: Results) -> str:
         samples: list[float] = results["found"].get(name, {}).get(system, {}).get(key, [])
         return median(samples) if samples else None
 
-    lines = ["| workload | metric | Jackdaw | Kafka 4.3.1 |", "|---|---|--:|--:|"]
+    lines = [f"| workload | metric | Jackdaw | {kafka_name(results)} |", "|---|---|--:|--:|"]
     for name, title in production_parts(results):
         for label, key in METRICS:
             values = [value(name, system, key) for system in ("jackdaw", "kafka")]

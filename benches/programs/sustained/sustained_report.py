@@ -15,7 +15,7 @@ import page
 import readme_table
 from cpu_usage import IDLE_COMPILER_PERCENT
 from node_disks import KINDS
-from parts import Results, hardware
+from parts import Results, hardware, kafka_name
 from rounds import with_range
 from runner import ROOT, number
 from stolen_time import MOST_STOLEN
@@ -25,7 +25,7 @@ from sustained_rates import P99_LIMIT_MS, Step, first_failure, highest_rate, is_
 RESULTS, CHART = readme_table.CLUSTER_RESULTS, ROOT / "docs" / "sustained.svg"
 IMAGE = f"![End-to-end latency by rate; the dots are full steps]({CHART.name})"
 # In the order of a run. Kafka's long warm-up also warms up the clients.
-SYSTEMS = {"kafka": "Kafka 4.3.1", "unsynced": "Jackdaw, unsynced", "durable": "Jackdaw, durable"}
+SYSTEMS = {"kafka": "Kafka", "unsynced": "Jackdaw, unsynced", "durable": "Jackdaw, durable"}
 COLORS = {"kafka": "#d1782f", "unsynced": "#2f81f7", "durable": "#2da44e"}
 WORKLOADS = {
     "franz-go": "franz-go without keys",
@@ -140,11 +140,15 @@ def all_steps(results: Results) -> str:
     return "\n".join(lines) + "\n" if results["found"] else ""
 
 
+def system_name(results: Results, system: str) -> str:
+    return kafka_name(results) if system == "kafka" else SYSTEMS[system]
+
+
 def comparison(results: Results) -> list[str]:
     """The headline with all metrics, and the result of each other workload and disk."""
     found = headline(results)
     highest = {system: highest_rate(steps) for system, steps in found.items()}
-    lines = head("metric", *(SYSTEMS[system] for system in found))
+    lines = head("metric", *(system_name(results, system) for system in found))
     rates = (f"**{rate:,}**" for rate in highest.values())
     lines.append(row(f"highest rate with p99 under {P99_LIMIT_MS} ms, records/s", *rates))
 
@@ -175,7 +179,7 @@ def equal_rates(results: Results) -> list[str]:
     cpu = {"cpu_us_per_record": "brokers' CPU µs/record"}
     at_peak = {"delivered": "records/s"} | cpu
     at_rate = {"p50_ms": f"{latency} p50 ms", "p99_ms": f"{latency} p99 ms"} | cpu
-    lines = head("metric", *(SYSTEMS[it] for it in systems))
+    lines = head("metric", *(system_name(results, it) for it in systems))
     for rate in sorted({int(rate) for steps in results["equal"].values() for rate in steps}):
         title = "highest rate without a latency limit" if rate == PEAK else f"at {rate:,} records/s"
         for workload, disk in variants(results):
@@ -318,7 +322,7 @@ def chart(results: Results) -> str:
             lines += [f'<circle cx="{x}" cy="{y}" r="3" fill="{color}"/>' for x, y in dots]
     for at, system in enumerate(found):
         style = f'fill="{COLORS[system]}" font-weight="bold"'
-        lines.append(f'<text x="{230 + at * 160}" y="275" {style}>{SYSTEMS[system]}</text>')
+        lines.append(f'<text x="{230 + at * 160}" y="275" {style}>{system_name(results, system)}</text>')
     return "\n".join([*lines, "</svg>"]) + "\n"
 
 

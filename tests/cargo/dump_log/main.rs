@@ -143,8 +143,10 @@ fn kafkas_own_tool_decodes_the_state_of_transactions() {
     let decoded = dump(&[file], &["--transaction-log-decoder"]);
     let records: Vec<&str> = decoded.lines().filter(|line| line.contains("\"transactionalId\":\"orders-1\"")).collect();
     let [empty, ongoing, prepared, complete, forgotten] = &records[..] else { panic!("{decoded}") };
-    for (record, status, epoch) in [(empty, 0, 0), (ongoing, 1, 0), (prepared, 2, 1), (complete, 4, 1)] {
-        assert!(record.contains(&format!("\"transactionStatus\":{status},")), "{record}");
+    for (record, status, epoch) in
+        [(empty, "Empty", 0), (ongoing, "Ongoing", 0), (prepared, "PrepareCommit", 1), (complete, "CompleteCommit", 1)]
+    {
+        assert!(record.contains(&format!("\"transactionStatus\":\"{status}\",")), "{record}");
         assert!(
             record.contains(&format!("\"producerId\":4000,\"previousProducerId\":4000,\"producerEpoch\":{epoch},")),
             "{record}"

@@ -1,7 +1,7 @@
 //! The same history in Apache Kafka and in the broker under test: the same records must be left.
 //!
 //! Every test sends the same bytes to both, lets both do what their settings say, and compares everything that a client can see
-//! afterwards: offsets, batches, records, answers about time, aborted transactions. Apache Kafka 4.3.1 is right by definition.
+//! afterwards: offsets, batches, records, answers about time, aborted transactions. Apache Kafka is right by definition.
 //!
 //! Run by `tests/run kafka`; `cargo test -p jackdaw-tests --test kafka` does too. Java and Maven are needed.
 #![allow(clippy::unwrap_used, reason = "a test that meets a surprise should stop right there")]

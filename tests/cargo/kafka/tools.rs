@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
 use jackdaw_test_support::broker::repository;
-use jackdaw_test_support::kafka::CURRENT;
 
 pub(crate) struct Tools {
     process: Child,
@@ -17,7 +16,7 @@ pub(crate) struct Tools {
 impl Tools {
     pub(crate) fn start() -> Tools {
         let mut process = Command::new(repository().join("tests/clients/java/tool"))
-            .args([CURRENT, "serve"])
+            .arg("serve")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # Sourced in an empty folder, after ../lib.sh. Gives `tool NAME ARGUMENT...`, one of Kafka's own tools, all in one process; and what to expect
 # of a command's output.
-"$clients/java/tool" 4.3.1 install
+"$clients/java/tool" install
 ready
 mkfifo ask answer
-"$clients/java/tool" 4.3.1 serve <ask >answer 2>tools.log &
+"$clients/java/tool" serve <ask >answer 2>tools.log &
 exec 8>ask 9<answer
 tool() { # NAME ARGUMENT...: prints what the tool prints, and ends as it ends
   local status

@@ -17,7 +17,7 @@ use crate::requests;
 use crate::wire::Client;
 
 /// The release that everything is compared with.
-pub const CURRENT: &str = "4.3.1";
+pub const CURRENT: &str = include_str!("../../../../benches/peers/kafka-version").trim_ascii();
 /// The last release line that also runs with a ZooKeeper.
 pub const LAST_WITH_ZOOKEEPER: &str = "3.9.1";
 /// The oldest release with the log directories of today, on this quorum.
@@ -153,12 +153,12 @@ fn dumped(files: &[PathBuf], options: &[&str], is_expected: impl Fn(&str) -> boo
     assert!(!files.is_empty(), "no files to dump");
     let list: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
     let output = Command::new(repository().join("tests/clients/java/tool"))
-        .args([CURRENT, "dump-log", "--files", &list.join(",")])
+        .args(["dump-log", "--files", &list.join(",")])
         .args(options)
         .output()
         .expect("the tool can be run");
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    // Errors in an index or a snapshot go to standard error, one line each, under a heading for gaps. That of 4.3.1 misses a
+    // Errors in an index or a snapshot go to standard error, one line each, under a heading for gaps. The tool misses a
     // record at -1 before every segment that does not begin at 0. Java itself names the options that it found in its
     // environment.
     let of_every_log = |line: &str| {
