@@ -14,7 +14,7 @@ use jackdaw_protocol::messages::ResponseError;
 use jackdaw_protocol::records::Header;
 use tokio::sync::oneshot;
 
-use super::{AppendKey, ProduceRun, ResponseEncoder, same_partition};
+use super::{ALL, AppendKey, ProduceRun, ResponseEncoder, same_partition};
 use crate::api::ConnectionInfo;
 use crate::broker::Broker;
 use crate::clients::activity::Identity;
@@ -164,13 +164,13 @@ impl ProduceRun {
         }
     }
 
-    /// The append deadline of each entry in `outcomes`. A request without a timeout has none, nor has one with acks=0, which is
-    /// not retried.
+    /// The append deadline of each entry in `outcomes`. As in Kafka, only a request with acks=all and a timeout has one: the
+    /// producers of other requests may not retry, and would lose the records that back-pressure has delayed.
     fn deadlines(&self, deferred_at: Duration) -> Vec<Duration> {
         let mut deadlines = Vec::with_capacity(self.outcomes.len());
         for request in &self.requests {
             let deadline = match u64::try_from(request.timeout_ms) {
-                Ok(timeout_ms @ 1..) if request.acks != 0 => deferred_at + Duration::from_millis(timeout_ms),
+                Ok(timeout_ms @ 1..) if request.acks == ALL => deferred_at + Duration::from_millis(timeout_ms),
                 _ => Duration::MAX,
             };
             deadlines.extend(std::iter::repeat_n(deadline, request.outcomes));

@@ -119,7 +119,7 @@ async fn a_queued_batch_times_out_without_an_append_and_is_not_overtaken() {
     // With `flush.messages=1` every append syncs, so it is always queued for the disk.
     test.create("t", 1, &[("flush.messages", "1")]);
     let (timed_out, out_of_order) = (ResponseError::RequestTimedOut, ResponseError::OutOfOrderSequenceNumber);
-    let plain = [(1, 1, -1, -1), (0, 1, -1, -1), (1, 0, -1, -1), (ALL, 60_000, -1, -1)];
+    let plain = [(ALL, 1, -1, -1), (0, 1, -1, -1), (ALL, 0, -1, -1), (ALL, 60_000, -1, -1)];
     assert_eq!(append_late(&test, &plain).await, [timed_out.code(), 0, 0, 0]);
     let unknown = append_late(&test, &[(ALL, 1, 7, 0), (ALL, 60_000, 7, 1)]).await;
     assert_eq!(unknown, [timed_out.code(), ResponseError::NotEnoughReplicas.code()]);
@@ -128,4 +128,13 @@ async fn a_queued_batch_times_out_without_an_append_and_is_not_overtaken() {
     assert_eq!(known, [timed_out.code(), ResponseError::NotEnoughReplicas.code()]);
     assert_eq!(append_late(&test, &[(ALL, 60_000, 7, 3)]).await, [out_of_order.code()]);
     assert_eq!(test.broker().topics.find("t", 0).unwrap().log().log_end_offset(), 5);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_batch_with_acks_1_is_appended_however_long_it_has_waited_for_the_disk() {
+    let test = TestBroker::start(&[]).await;
+    // With `flush.messages=1` every append syncs, so it is always queued for the disk.
+    test.create("t", 1, &[("flush.messages", "1")]);
+    assert_eq!(append_late(&test, &[(1, 1, -1, -1)]).await, [0]);
+    assert_eq!(test.broker().topics.find("t", 0).unwrap().log().log_end_offset(), 1);
 }
