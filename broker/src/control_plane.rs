@@ -7,8 +7,8 @@
 //! - `handover`: both sides of a planned change of leader.
 //! - `health`: both sides of the removal of a slow replica or an unreachable leader, and the release of its clients.
 //! - `call`: requests to the active controller.
-//! - `auto_create`, `producer_ids`, `confirm_coordinator`: topic creation, producer id blocks, coordinator
-//!   confirmation.
+//! - `auto_create`, `producer_ids`, `confirm_leadership`: topic creation, producer id blocks, and the proof that this broker
+//!   still leads.
 //! - `log_reports`, `log_elections`: both sides of the elections that compare logs.
 //! - `members`, `growth`, `features`: on the active controller, broker fencing, growth from one node, and feature levels.
 //!
@@ -37,7 +37,7 @@
 
 pub(crate) mod auto_create;
 pub(crate) mod call;
-pub(crate) mod confirm_coordinator;
+pub(crate) mod confirm_leadership;
 pub(crate) mod copy_ids;
 mod features;
 pub(crate) mod growth;

@@ -47,7 +47,9 @@
 //!   is valid. A heartbeat waits for the group's membership records, not for its offsets.
 //! - A coordinator responds to OffsetFetch only while a recent heartbeat or follower fetch confirms that it is still
 //!   the leader. Otherwise, as after a long pause, it first checks with the controller
-//!   (`control_plane/confirm_coordinator.rs`).
+//!   (`control_plane/confirm_leadership.rs`).
+//! - An error that a client treats as final, such as a fenced epoch, waits until this broker has confirmed that it is still the
+//!   coordinator (`partition/confirmation.rs`).
 //! - The response to a request that wrote waits for `min.insync.replicas`. The response to one that only read waits
 //!   until the records that it depends on are committed.
 

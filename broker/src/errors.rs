@@ -247,7 +247,7 @@ pub(crate) fn read_failure(failure: &ReadFailure) -> i16 {
         ReadFailure::AheadOfReplica { is_leader: false } => ResponseError::OffsetNotAvailable,
         ReadFailure::Deleted => ResponseError::UnknownTopicOrPartition,
         ReadFailure::Quarantined | ReadFailure::NotLocal => ResponseError::KafkaStorageError,
-        ReadFailure::OutOfRange { .. } => ResponseError::OffsetOutOfRange,
+        ReadFailure::OutOfRange { .. } | ReadFailure::BeyondEnd => ResponseError::OffsetOutOfRange,
         ReadFailure::MovedToTieredStorage { .. } => ResponseError::OffsetMovedToTieredStorage,
         ReadFailure::Unconvertible => ResponseError::CorruptMessage,
         ReadFailure::Records(error) => read(&ReadError::Storage(error.clone())).error,

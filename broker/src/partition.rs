@@ -6,6 +6,7 @@
 //! - `down_conversion`: message sets for clients older than Kafka 0.11.
 //! - `fetch_set`, `retained_sets`, `fetch_wait`: the partitions of one client, and when its fetch responds.
 //! - `fetch_waiters`, `ack_waiters`, `acks`: waiting fetches and appends. `wakeups`: one wakeup for a whole request.
+//! - `confirmation`: final errors that wait for a proof that this broker still leads.
 //! - `directory`: the handle on a log directory, with its health and its disk space.
 //! - `bulk_io`: the turns of bulk IO at a device.
 //! - `flusher`, `flush_scheduler`: the sync threads and the order of their jobs.
@@ -30,6 +31,7 @@ mod acks;
 mod blocking;
 pub(crate) mod bulk_io;
 pub(crate) mod cold_reads;
+pub(crate) mod confirmation;
 mod directory;
 mod disk_queue;
 pub(crate) mod down_conversion;
@@ -324,18 +326,12 @@ impl Partition {
         })
     }
 
-    /// The end offset of a leader epoch, for clients. A consumer takes `None` to mean that the records it has read were lost, and
-    /// resets its position. So a broker that may have been replaced as the leader returns an error instead: the consumer may have
-    /// read the requested epoch from the new leader.
-    pub(crate) fn known_epoch_end(&self, requested: i32) -> Result<Option<(i32, i64)>, NotServed> {
-        match self.epoch_end_offset(requested) {
-            None if !self.knows_end() => Err(self.role.load().not_leader()),
-            // Consumers validate their positions again when mirroring stops, because that raises the leader epoch.
-            Some((epoch, end)) if self.mirror.may_continue_at_source(end, || self.log().log_end_offset()) => {
-                Ok(Some((epoch, i64::MAX)))
-            }
-            end => Ok(end),
-        }
+    /// [`Partition::epoch_end_offset`] for clients.
+    pub(crate) fn known_epoch_end(&self, requested: i32) -> Option<(i32, i64)> {
+        let (epoch, end) = self.epoch_end_offset(requested)?;
+        // Consumers validate their positions again when mirroring stops, because that raises the leader epoch.
+        let may_continue = self.mirror.may_continue_at_source(end, || self.log().log_end_offset());
+        Some((epoch, if may_continue { i64::MAX } else { end }))
     }
 
     /// Where a fetching client's log diverges from this log, if it does. The client's last record is just below `offset`, and has

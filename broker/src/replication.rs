@@ -50,6 +50,8 @@
 //! - A request in a follower's session counts as a fetch of each idle partition in it, for the ISR and for confirming the
 //!   leadership (`partition/leader/session.rs`). A partition that a request removes from the session, or that fails, is unlinked
 //!   from the session before that request is counted.
+//! - A leader returns an error that its successor's records could disprove only after it has confirmed that it still leads
+//!   (`partition/confirmation.rs`).
 //! - `write.caching=true` never applies to the internal topics, or to a log with an unsynced transaction marker
 //!   (`partition/ack_waiters.rs`).
 //! - Only the leader applies retention. A follower deletes the records below the leader's log start offset, and the local copies
@@ -100,6 +102,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::MissedTickBehavior;
 
 use crate::broker::Broker;
+use crate::control_plane::confirm_leadership;
 use crate::spawn::{self, OnFailure};
 use crate::tiering::tasks::steps;
 
@@ -110,7 +113,7 @@ const FETCH_VERSION: i16 = 17;
 const MISSING_LOGS_EVERY: Duration = Duration::from_secs(5);
 
 /// The long-lived tasks of replication, for the caller to spawn.
-pub(crate) fn tasks(broker: &Arc<Broker>) -> [BoxFuture<'static, ()>; 7] {
+pub(crate) fn tasks(broker: &Arc<Broker>) -> [BoxFuture<'static, ()>; 8] {
     // The first three tasks take their work from queues, so restarting them would lose some of that work.
     [
         broker.supervise("fetcher-assignment", OnFailure::ShutDown, fetchers::run),
@@ -119,6 +122,7 @@ pub(crate) fn tasks(broker: &Arc<Broker>) -> [BoxFuture<'static, ()>; 7] {
         broker.supervise("corruption-checks", OnFailure::Restart, corruption::run),
         broker.supervise("replica-lag", OnFailure::Restart, watch_lags),
         broker.supervise("stalled-followers", OnFailure::Restart, look_after_waits),
+        broker.supervise("leader-confirmations", OnFailure::Restart, confirm_leadership::run),
         broker.supervise("missing-logs", OnFailure::Restart, make_missing_logs),
     ]
 }

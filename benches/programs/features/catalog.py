@@ -29,7 +29,7 @@ REASONS = {
     "the same program as `serve`": ["command kafka-server-start"],
     "it serves requests, so its cost is part of their rows": [
         *("task listener", "task metrics-listener", "task schema-listener", "task flusher"),
-        *("task metadata-publisher", "task log-worker"),
+        *("task metadata-publisher", "task log-worker", "task leader-confirmations"),
     ],
     "a timer of at most 10 s, so its checks are part of the row of an idle broker": [
         *("task heap-trimming", "task discarded-records", "task watchdog", "task missing-logs"),

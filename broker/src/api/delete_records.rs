@@ -27,7 +27,7 @@ use tokio::task::JoinSet;
 use super::errors;
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::partition::Partition;
+use crate::partition::{Acks, Partition};
 use crate::spawn;
 use crate::tiering::heads::{self, NotCommitted};
 
@@ -110,6 +110,7 @@ async fn delete_all(
     mut response: DeleteRecordsResponse,
     within: Duration,
 ) -> DeleteRecordsResponse {
+    let requested = confirm_beyond_end(requested, &mut response).await;
     let requested = commit_heads(&broker, requested, &mut response).await;
     let mut pending = Vec::with_capacity(requested.len());
     let delete_one = async |one: Pending| {
@@ -189,6 +190,22 @@ async fn commit_heads(
         result_of(&one, response).error_code = error.code();
     }
     passed
+}
+
+/// Rejects, with a retriable error, the offsets above the high watermark of a leader that may have been replaced. Returns the
+/// other requests.
+async fn confirm_beyond_end(requested: Vec<Pending>, response: &mut DeleteRecordsResponse) -> Vec<Pending> {
+    let mut confirmations = Acks::default();
+    for (at, one) in requested.iter().enumerate() {
+        if one.start > one.partition.log().high_watermark() {
+            one.partition.add_confirmation(&mut confirmations, at);
+        }
+    }
+    let mut requested: Vec<_> = requested.into_iter().map(Some).collect();
+    for one in confirmations.failed().await.into_iter().filter_map(|at| requested[at].take()) {
+        result_of(&one, response).error_code = ResponseError::NotLeaderOrFollower.code();
+    }
+    requested.into_iter().flatten().collect()
 }
 
 /// Checks that the records below `offset` may be deleted here.

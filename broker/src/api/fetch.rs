@@ -12,6 +12,7 @@
 //! follower can then add partitions to its session immediately. On any connection, such a request also shows that the follower is
 //! alive, so the follower sends one while it receives a long response (`replication/silence.rs`).
 
+mod confirmation;
 mod legacy;
 mod replica;
 mod response;
@@ -63,8 +64,8 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
         ControlFlow::Break(response) => {
             response.write(correlation_id, version, out).map_or_else(Served::Close, |()| Served::Answered)
         }
-        ControlFlow::Continue((fetch, progress)) => {
-            Served::Later(Box::pin(async move { fetch.wait(progress).await.into_outgoing(correlation_id, version) }))
+        ControlFlow::Continue((fetch, awaited)) => {
+            Served::Later(Box::pin(async move { fetch.wait(awaited).await.into_outgoing(correlation_id, version) }))
         }
     }
 }
@@ -94,19 +95,26 @@ impl Handler for FetchRequest {
         };
         match fetch(&Request::from_codec(version, self), FollowerFlags::default(), ctx) {
             ControlFlow::Break(response) => Reply::Now(decode(response)),
-            ControlFlow::Continue((fetch, progress)) => Reply::later(async move { decode(fetch.wait(progress).await) }),
+            ControlFlow::Continue((fetch, awaited)) => Reply::later(async move { decode(fetch.wait(awaited).await) }),
         }
     }
 }
 
-/// Begins a Fetch and reads its partitions once. Returns the response, or the fetch if it has to wait for more data.
-fn fetch(request: &Request, flags: FollowerFlags, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Progress)> {
+/// Begins a Fetch and reads its partitions once. Returns the response, or the fetch if it has to wait.
+fn fetch(request: &Request, flags: FollowerFlags, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Awaited)> {
     let fetch = match Fetch::begin(request, flags, ctx) {
         Ok(fetch) => fetch,
         Err(error) => return ControlFlow::Break(Response::session_error(ctx.api_version, error)),
     };
-    let progress = fetch.round(if fetch.max_wait.is_zero() { Wakeup::Deadline } else { Wakeup::Change })?;
-    ControlFlow::Continue((fetch, progress))
+    let awaited = fetch.round(if fetch.max_wait.is_zero() { Wakeup::Deadline } else { Wakeup::Change })?;
+    ControlFlow::Continue((fetch, awaited))
+}
+
+/// What a fetch waits for after a round.
+enum Awaited {
+    Records(Progress),
+    /// The round is complete, but it would reset the consumer's position: see [`confirmation`].
+    Confirmation(Box<Round>),
 }
 
 /// How a request relates to a fetch session.
@@ -188,15 +196,34 @@ impl Fetch {
         })
     }
 
-    async fn wait(self, progress: Progress) -> Response {
+    async fn wait(self, awaited: Awaited) -> Response {
+        let mut round = match awaited {
+            Awaited::Confirmation(round) => round,
+            Awaited::Records(progress) => match self.wait_for_records(progress).await {
+                ControlFlow::Break(response) => return response,
+                ControlFlow::Continue(round) => round,
+            },
+        };
+        Box::pin(self.confirm_resets(&mut round)).await;
+        let mut set = self.set.lock();
+        self.if_superseded(&set).unwrap_or_else(|| self.respond(&mut set, *round))
+    }
+
+    /// Returns the response, or else the complete round that needs a confirmation.
+    async fn wait_for_records(&self, progress: Progress) -> ControlFlow<Response, Box<Round>> {
         let waiter = self.set.lock().waiter().clone();
         let stopping = self.broker.connections.stopping();
         let mut disk_wait = progress.cold_slot.and_then(|slot| self.begin_disk_wait(slot));
         let round = |wakeup| {
             drop(disk_wait.take());
-            let progress = self.round(wakeup)?;
-            disk_wait = progress.cold_slot.and_then(|slot| self.begin_disk_wait(slot));
-            ControlFlow::Continue(progress)
+            match self.round(wakeup) {
+                ControlFlow::Break(response) => ControlFlow::Break(ControlFlow::Break(response)),
+                ControlFlow::Continue(Awaited::Confirmation(round)) => ControlFlow::Break(ControlFlow::Continue(round)),
+                ControlFlow::Continue(Awaited::Records(progress)) => {
+                    disk_wait = progress.cold_slot.and_then(|slot| self.begin_disk_wait(slot));
+                    ControlFlow::Continue(progress)
+                }
+            }
         };
         fetch_wait::wait(&waiter, self.max_wait, progress, stopping, round).await
     }
@@ -209,25 +236,32 @@ impl Fetch {
     }
 
     /// Reads the pending partitions, and returns the response if the fetch need not wait any longer.
-    fn round(&self, wakeup: Wakeup) -> ControlFlow<Response, Progress> {
+    fn round(&self, wakeup: Wakeup) -> ControlFlow<Response, Awaited> {
         let mut set = self.set.lock();
-        if let Session::Resumed(session_id) = self.session
-            && set.request != self.number
-        {
-            // A later request has taken over the session. Both requests use the same waiter, so wake it again: this wakeup may
-            // have been meant for the later request.
-            set.waiter().wake();
-            return ControlFlow::Break(Response::session_error(
-                self.version,
-                SessionError::InvalidEpoch { session_id },
-            ));
+        if let Some(response) = self.if_superseded(&set) {
+            return ControlFlow::Break(response);
         }
         let round = self.read(&mut set);
         if !round.progress.is_complete(wakeup, self.bounds.min_bytes) && set.ended_request != self.number {
-            return ControlFlow::Continue(round.progress);
+            return ControlFlow::Continue(Awaited::Records(round.progress));
         }
         set.stop_waiting();
+        if self.needs_confirmation(&set, &round) {
+            return ControlFlow::Continue(Awaited::Confirmation(Box::new(round)));
+        }
         ControlFlow::Break(self.respond(&mut set, round))
+    }
+
+    /// The response if a later request has taken over the session.
+    #[inline]
+    fn if_superseded(&self, set: &FetchSet) -> Option<Response> {
+        let Session::Resumed(session_id) = self.session else { return None };
+        if set.request == self.number {
+            return None;
+        }
+        // Both requests use the same waiter, so wake it again: this wakeup may have been meant for the later request.
+        set.waiter().wake();
+        Some(Response::session_error(self.version, SessionError::InvalidEpoch { session_id }))
     }
 
     fn read(&self, set: &mut FetchSet) -> Round {

@@ -29,7 +29,7 @@ use super::shared::group_relay;
 use super::shared::response_budget::{ResponseLimit, once};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::control_plane::confirm_coordinator;
+use crate::control_plane::confirm_leadership;
 use crate::coordinator::Outcome;
 use topic_ids::TopicIds;
 
@@ -237,7 +237,7 @@ fn look_up(
     }
     let (broker, group) = (ctx.broker.clone(), group.clone());
     Outcome::Later(Box::pin(async move {
-        confirm_coordinator::coordinator(&broker, &group).await;
+        confirm_leadership::coordinator(&broker, &group).await;
         if undeletion::may_be_pending(&broker, &group, wanted.as_deref()) {
             undeletion::confirm(&broker, &group, wanted.as_deref()).await?;
         }

@@ -16,7 +16,7 @@ use jackdaw_security::acl::{CLUSTER, Operation, ResourceType};
 
 use super::errors;
 use super::{Context, Handler, Reply};
-use crate::partition::Partition;
+use crate::partition::{Acks, Partition};
 
 const CONSUMER: i32 = -1;
 /// Enough for the markers of 200 open transactions.
@@ -27,20 +27,27 @@ impl Handler for OffsetForLeaderEpochRequest {
         // Replicas ask too.
         let may_all = ctx.would_be_allowed(Operation::ClusterAction, ResourceType::Cluster, CLUSTER);
         let (mut topics, mut mirrored) = (Vec::new(), Vec::new());
+        let mut confirmations = Acks::default();
+        let mut unknown = Vec::new();
         for topic in self.topics {
             let is_allowed = may_all || ctx.is_allowed(Operation::Describe, ResourceType::Topic, &topic.topic);
             let allowed = if is_allowed { Ok(()) } else { Err(ResponseError::TopicAuthorizationFailed) };
             let partitions = topic.partitions.iter().enumerate().map(|(at, asked)| {
                 let answer = EpochEndOffset::default().with_partition(asked.partition);
-                match allowed.and_then(|()| end_offset(&topic.topic, asked, ctx)) {
-                    Ok(Some((partition, epoch, end))) => {
+                match allowed.and_then(|()| find_leader(&topic.topic, asked, ctx)) {
+                    Ok(partition) => {
+                        let Some((epoch, end)) = partition.known_epoch_end(asked.leader_epoch) else {
+                            // The consumer will reset its position, but it may have read this epoch from a new leader.
+                            partition.add_confirmation(&mut confirmations, unknown.len());
+                            unknown.push((topics.len(), at));
+                            return answer.with_leader_epoch(-1).with_end_offset(-1);
+                        };
                         let is_mirrored = !is_epoch_too_close(partition.leader_epoch(), epoch);
                         if self.replica_id.0 == CONSUMER && is_mirrored && end < partition.log().log_end_offset() {
                             mirrored.push((topics.len(), at, partition));
                         }
                         answer.with_leader_epoch(epoch).with_end_offset(end)
                     }
-                    Ok(None) => answer.with_leader_epoch(-1).with_end_offset(-1),
                     // Only Kafka 0.11 and 1.x send version 0, and the former does not know this code.
                     Err(ResponseError::KafkaStorageError) if ctx.api_version == 0 => {
                         answer.with_error_code(ResponseError::NotLeaderOrFollower.code())
@@ -52,10 +59,14 @@ impl Handler for OffsetForLeaderEpochRequest {
             topics.push(OffsetForLeaderTopicResult::default().with_topic(topic.topic).with_partitions(partitions));
         }
         let mut response = OffsetForLeaderEpochResponse::default().with_topics(topics);
-        if mirrored.is_empty() {
+        if mirrored.is_empty() && confirmations.is_empty() {
             return Reply::Now(response);
         }
         Reply::later(async move {
+            for number in confirmations.failed().await {
+                let (topic, at) = unknown[number];
+                response.topics[topic].partitions[at].error_code = ResponseError::NotLeaderOrFollower.code();
+            }
             let mut known = HashMap::new();
             for (topic, at, partition) in mirrored {
                 let end = &mut response.topics[topic].partitions[at].end_offset;
@@ -71,16 +82,15 @@ impl Handler for OffsetForLeaderEpochRequest {
     }
 }
 
-/// The largest epoch not above the one asked for, and where it ended; none if the log knows none.
-fn end_offset(
+/// The requested partition, if this broker leads it in the client's leader epoch.
+fn find_leader(
     topic: &str,
     asked: &OffsetForLeaderPartition,
     ctx: &Context<'_>,
-) -> Result<Option<(Arc<Partition>, i32, i64)>, ResponseError> {
+) -> Result<Arc<Partition>, ResponseError> {
     let partition = ctx.broker.topics.find(topic, asked.partition).map_err(errors::find)?;
     partition.check_leader(asked.current_leader_epoch).map_err(|error| errors::not_served(&error))?;
-    let found = partition.known_epoch_end(asked.leader_epoch).map_err(|error| errors::not_served(&error))?;
-    Ok(found.map(|(epoch, end)| (partition, epoch, end)))
+    Ok(partition)
 }
 
 /// The end of the control batches that begin at `offset`. It is `offset` if there are none, or they are not on the local disk.

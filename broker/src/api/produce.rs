@@ -342,7 +342,11 @@ impl ProduceRun {
                 items.next_if(|(item, _)| item.outcome < first + pending.outcomes)
             {
                 if *last_offset < 0 {
-                    count_error(&item.partition, self.outcomes[item.outcome].error_code);
+                    let error_code = self.outcomes[item.outcome].error_code;
+                    count_error(&item.partition, error_code);
+                    if pending.acks != 0 && depends_on_producer_state(error_code) {
+                        item.partition.add_confirmation(&mut acks, item.outcome - first);
+                    }
                 } else if waits_for_isr(pending.acks, &item.partition)
                     || (pending.acks == 1
                         && (item.is_forwarded || !item.partition.acknowledges_alone(last_offset + 1, *epoch)))
@@ -520,6 +524,16 @@ impl ProduceRun {
 #[inline]
 fn waits_for_isr(acks: i16, partition: &Partition) -> bool {
     acks == ALL || (partition.is_diskless() && acks == 1 && partition.leads_others())
+}
+
+/// Whether this error ends a producer or its transaction because of the producer state of the log. A replaced leader lacks the
+/// batches and markers of its successor, so it could return such an error to a correct producer.
+fn depends_on_producer_state(code: i16) -> bool {
+    use ResponseError::{InvalidProducerEpoch, InvalidTxnState, OutOfOrderSequenceNumber};
+    matches!(
+        ResponseError::try_from_code(code),
+        Some(OutOfOrderSequenceNumber | InvalidProducerEpoch | InvalidTxnState)
+    )
 }
 
 /// The authorization error if the client lacks Write permission on the topic.

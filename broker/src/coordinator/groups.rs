@@ -122,11 +122,12 @@ impl Groups {
         let verb =
             |shard: &mut Shard, step: &mut Step| shard.heartbeat(group, member_id, instance_id, generation, step);
         // The response describes only this moment, so it waits for no disk and no replica.
-        Outcome::Now(match self.shards.run_now(group, verb) {
+        match self.shards.run_now(group, verb) {
             // The member keeps its state through the load; a later heartbeat reports any rebalance.
-            Err(GroupError::LoadInProgress) => Ok(()),
-            result => result,
-        })
+            Err(GroupError::LoadInProgress) => Outcome::Now(Ok(())),
+            Err(error) if error.depends_on_group_state() => self.shards.confirmed(group, Outcome::Now(Err(error))),
+            result => Outcome::Now(result),
+        }
     }
 
     /// Checks the member and epoch of an OffsetFetch. The fetch itself reports a coordinator that is unavailable.
@@ -334,9 +335,15 @@ impl Groups {
             Ok(parked) => parked,
             Err(error) => return Outcome::Now(Err(error.into())),
         };
-        let given = |cell: &Arc<Cell<Shard>>, Released { answer, until }: Released| match answer {
-            Answer::Join(_) => cell.when_durable(until, Ok::<_, GroupError>(answer)),
-            Answer::Sync(_) => cell.when_stored(until, Ok(answer)),
+        let given = |cell: &Arc<Cell<Shard>>, Released { answer, until }: Released| match &answer {
+            Answer::Join(result) => {
+                let is_final = result.as_ref().is_err_and(|refused| refused.error.depends_on_group_state());
+                cell.confirmed_if(is_final, cell.when_durable(until, Ok::<_, GroupError>(answer)))
+            }
+            Answer::Sync(result) => {
+                let is_final = result.as_ref().is_err_and(GroupError::depends_on_group_state);
+                cell.confirmed_if(is_final, cell.when_stored(until, Ok(answer)))
+            }
         };
         let unpack = move |answer: Result<Answer, GroupError>| unpack(answer?);
         match receiver.try_recv() {

@@ -44,6 +44,11 @@ pub(crate) trait Machine: Default + Send + 'static {
     /// Removes what has expired, `most` keys behind `after`; where to go on, if that was not all.
     fn expire(&mut self, after: Option<Arc<str>>, most: usize, step: &mut Self::Step<'_>) -> Option<Arc<str>>;
 
+    /// Whether clients treat this error as final, although a coordinator that was replaced could return it to a correct client.
+    fn needs_confirmation(_error: &Self::Error) -> bool {
+        false
+    }
+
     /// The settings in force for a partition.
     fn config(config: &Arc<Config>, partition: &Partition, outside: &Self::Outside) -> Self::Config;
     /// How often [`Machine::expire`] is due, in milliseconds.

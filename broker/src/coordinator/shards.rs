@@ -280,10 +280,24 @@ impl<M: Machine> Shards<M> {
         key: &str,
         operation: impl FnOnce(&mut M, &mut M::Step<'_>) -> Result<T, M::Error>,
     ) -> Outcome<Result<T, M::Error>> {
-        match self.run_operation(key, operation) {
-            Err(error) => Outcome::Now(Err(error)),
-            Ok(Executed { cell, result, until, wrote: true }) => cell.when_durable(until, result),
-            Ok(Executed { cell, result, until, wrote: false }) => cell.when_committed(until, result),
+        let Executed { cell, result, until, wrote } = match self.run_operation(key, operation) {
+            Ok(executed) => executed,
+            Err(error) => return Outcome::Now(Err(error)),
+        };
+        let is_final = result.as_ref().is_err_and(M::needs_confirmation);
+        let response = if wrote { cell.when_durable(until, result) } else { cell.when_committed(until, result) };
+        cell.confirmed_if(is_final, response)
+    }
+
+    /// Returns a response that is final for the client, once this broker has confirmed that it still coordinates the key.
+    pub(super) fn confirmed<T: Send + 'static, E: From<Unserved> + Send + 'static>(
+        &self,
+        key: &str,
+        response: Outcome<Result<T, E>>,
+    ) -> Outcome<Result<T, E>> {
+        match self.cell(key) {
+            Ok(cell) => cell.confirmed_if(true, response),
+            Err(error) => Outcome::Now(Err(error.into())),
         }
     }
 

@@ -241,7 +241,13 @@ impl Transactions {
         (producer_id, epoch): (i64, i16),
         partitions: &[TopicPartition],
     ) -> Outcome<Result<Vec<Result<(), TxnError>>, TxnError>> {
-        self.shards.step(id, |shard, _| shard.verify_partitions(id, producer_id, epoch, partitions))
+        let mut has_rejection = false;
+        let response = self.shards.step(id, |shard, _| {
+            let verdicts = shard.verify_partitions(id, producer_id, epoch, partitions)?;
+            has_rejection = verdicts.iter().any(Result::is_err);
+            Ok(verdicts)
+        });
+        if has_rejection { self.shards.confirmed(id, response) } else { response }
     }
 
     /// The entry of one id for DescribeTransactions; `None` if the id does not exist.

@@ -85,6 +85,12 @@ impl Acks {
         .await;
     }
 
+    /// Waits for every result, and returns the numbers of the failed waits.
+    pub(crate) async fn failed(self) -> Vec<usize> {
+        self.ended().await;
+        self.into_failures().into_iter().map(|(number, _)| number).collect()
+    }
+
     /// The failed waits, each with the number that the caller gave it. A wait that has no result yet counts as timed out.
     pub(crate) fn into_failures(self) -> Vec<(usize, NotDurable)> {
         let Some(state) = &self.0 else { return Vec::new() };

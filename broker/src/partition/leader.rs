@@ -29,6 +29,7 @@ use crate::diskless::windows::Windows;
 use handover::Handover;
 pub(crate) use handover::HandoverState;
 pub(crate) use session::SessionActivity;
+pub(super) use session::Stamp;
 
 /// The backoff after the controller has rejected an ISR change, because the controller may first have to learn of another change.
 const REFUSED_PAUSE: Duration = Duration::from_millis(500);
@@ -383,6 +384,13 @@ impl Leader {
         let mut others = self.followers.iter().filter(|follower| self.counts(follower.id)).peekable();
         others.peek().is_none()
             || others.any(|follower| follower.followed_at() >= then && !follower.followed_at().is_zero())
+    }
+
+    /// Whether every other replica that can be elected has regarded this broker as the leader at `then` or later. That is never
+    /// known while replicas outside the ISR may be eligible.
+    pub(super) fn is_followed_by_all_eligible(&self, then: Duration, min_isr: usize) -> bool {
+        let mut others = self.followers.iter().filter(|follower| self.counts(follower.id));
+        self.has_min_isr(min_isr) && !self.is_unconfirmed && others.all(|follower| follower.followed_at() >= then)
     }
 
     /// Records that the leader's log of a mirror topic was truncated to `end`. The offset of a follower beyond `end` is unknown

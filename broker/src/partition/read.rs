@@ -147,6 +147,9 @@ pub(crate) enum ReadFailure {
     OutOfRange {
         log_start_offset: Option<i64>,
     },
+    /// A consumer's fetch offset is above this leader's log end offset. The consumer will reset its position, so the caller must
+    /// first confirm that this broker still leads.
+    BeyondEnd,
     /// The records are only in tiered storage, and could not be read from there.
     NotLocal,
     /// The consumer is ahead of this follower (KIP-392), of this former leader, or of this mirror.
@@ -238,10 +241,13 @@ impl Partition {
             return Err(NotServed::NotLeader { leader: -1, epoch: self.leader_epoch() }.into());
         }
         let result = read_records(log, params, limit, consumer.read_committed, read).map_err(|error| match error {
-            ReadError::OutOfRange { offset, end, .. }
-                if offset > end && (self.mirror.is_read_only() || !self.knows_end()) =>
-            {
-                ReadFailure::AheadOfReplica { is_leader: self.is_leader() }
+            ReadError::OutOfRange { offset, end, .. } if offset > end => {
+                let is_leader = self.is_leader();
+                if is_leader && !self.mirror.is_read_only() {
+                    ReadFailure::BeyondEnd
+                } else {
+                    ReadFailure::AheadOfReplica { is_leader }
+                }
             }
             ReadError::OutOfRange { .. } => ReadFailure::OutOfRange { log_start_offset: None },
             ReadError::NotLocal { .. } => ReadFailure::NotLocal,
@@ -267,7 +273,7 @@ impl Partition {
         // The log may grow meanwhile, so its end is read before the result that is compared with it.
         let log_end = self.log().log_end_offset();
         self.divergence(last_epoch, offset).filter(|found| {
-            let is_behind = found.end_offset >= log_end && !self.knows_end();
+            let is_behind = found.end_offset >= log_end && !self.is_leader();
             offset <= found.end_offset
                 || !(is_behind || self.mirror.may_continue_at_source(found.end_offset, || self.log().log_end_offset()))
         })

@@ -351,7 +351,7 @@ impl Partition {
     }
 
     /// Whether this log's end is known to be the partition's end. That is false on a follower, and on a leader that may have been
-    /// replaced. It matters because a consumer resets its position if its offset is reported as beyond the end.
+    /// replaced.
     pub(crate) fn knows_end(&self) -> bool {
         // A leader that is alone in the ISR has no follower to confirm its leadership, and on the active controller's node the
         // controller confirms it only on demand. Without this case, such a leader would never know the partition's end.

@@ -19,7 +19,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
-use super::leader::Proposal;
+use super::confirmation::Confirmations;
+use super::leader::{Proposal, Stamp};
 use super::throttle::Throttle;
 use crate::diskless::queue::UploadQueue;
 use crate::partition::{NotDurable, Partition, RoleTask};
@@ -101,8 +102,10 @@ pub struct View {
     stall_max_ms: AtomicU64,
     client_access: AtomicU8,
     session: Duration,
-    /// Until when the controller's last confirmation of this broker is valid, in milliseconds of the monotonic clock.
-    heard_until: AtomicU64,
+    /// When the request for the controller's last confirmation of this broker was sent; zero if there was none.
+    confirmed_at: Stamp,
+    /// The responses that wait for a proof that this broker still leads.
+    pub(super) confirmations: Confirmations,
     selects_by_rack: bool,
     brokers: ArcSwap<Brokers>,
     /// For each topic that was undeleted, by topic id: the leader epoch in which that happened.
@@ -154,7 +157,8 @@ impl View {
             stall_max_ms: AtomicU64::new(millis_or_max(Settings::of(config).stall_max)),
             client_access: AtomicU8::new(ClientAccess::Open as u8),
             session: Duration::from_millis(config.broker_session_timeout_ms),
-            heard_until: AtomicU64::new(0),
+            confirmed_at: Stamp::default(),
+            confirmations: Confirmations::default(),
             selects_by_rack: config.selects_replica_by_rack,
             brokers: ArcSwap::default(),
             undeletions: Mutex::default(),
@@ -219,14 +223,20 @@ impl View {
     /// Records that the controller confirmed this broker, in response to a request that was sent `at`. For a short lease from
     /// that time, the controller does not replace this broker as a leader for being unresponsive.
     pub(crate) fn heard(&self, at: Duration) {
-        let until = u64::try_from((at + self.session.min(LEASE)).as_millis()).unwrap_or(u64::MAX);
-        self.heard_until.fetch_max(until, Ordering::AcqRel);
+        self.confirmed_at.set(at);
+        self.settle_confirmations();
+    }
+
+    /// The latest time at which this broker is known to have had the current metadata; zero if there is none.
+    pub(super) fn confirmed_at(&self) -> Duration {
+        self.confirmed_at.get()
     }
 
     /// Whether the lease from the controller's last confirmation is still valid. The lease also expires while this process is
     /// paused, which the process could not otherwise detect.
     pub(crate) fn is_heard(&self) -> bool {
-        self.clock.monotonic().as_millis() < u128::from(self.heard_until.load(Ordering::Acquire))
+        let at = self.confirmed_at();
+        !at.is_zero() && self.clock.monotonic() < at + self.session.min(LEASE)
     }
 
     /// Records that a heartbeat was sent to the controller at the time `at`.

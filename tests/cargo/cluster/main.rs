@@ -32,6 +32,7 @@ mod placement;
 mod protection;
 mod racks;
 mod reading;
+mod replaced_leaders;
 mod replication;
 mod retention;
 mod schemas;

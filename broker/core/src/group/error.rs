@@ -112,6 +112,24 @@ pub enum GroupError {
 }
 
 impl GroupError {
+    /// Whether the error makes a client fail or give up its partitions, only because of what this coordinator knows about the group.
+    pub fn depends_on_group_state(&self) -> bool {
+        matches!(
+            self,
+            GroupError::UnknownMemberId
+                | GroupError::IllegalGeneration
+                | GroupError::InconsistentGroupProtocol
+                | GroupError::FencedInstanceId
+                | GroupError::GroupMaxSizeReached
+                | GroupError::GroupIdNotFound
+                | GroupError::NonEmptyGroup
+                | GroupError::FencedMemberEpoch(_)
+                | GroupError::StaleMemberEpoch
+                | GroupError::UnreleasedInstanceId
+                | GroupError::WrongGroupType(_)
+        )
+    }
+
     /// Whether the group or its principal holds too much, so that a retry does not help.
     pub fn is_over_share(&self) -> bool {
         match self {

@@ -68,6 +68,7 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: &Bytes, out: &
 async fn respond(fetch: Arc<Fetch>, deadline: Duration) -> Result<Response, tokio::task::JoinError> {
     loop {
         let mut round = complete_round(&fetch, deadline).await;
+        fetch.confirm_resets(&mut round).await;
         if round.progress.bytes == 0 {
             return Ok(encode(&fetch, round, None));
         }

@@ -166,6 +166,10 @@ impl Machine for Shard {
         Shard::expire(self, after, most, step)
     }
 
+    fn needs_confirmation(error: &GroupError) -> bool {
+        error.depends_on_group_state()
+    }
+
     fn config(config: &Arc<Config>, partition: &Partition, outside: &Outside) -> GroupConfig {
         GroupConfig {
             initial_rebalance_delay_ms: (config.group_initial_rebalance_delay_ms.max(0) as u64).max(FIRST_JOIN_MS),

@@ -32,7 +32,9 @@ impl Groups {
             if let Err(error) = &result {
                 log_if_limit(&self.shards.outside, group, error);
             }
-            Ok(if wrote { cell.when_durable(until, result) } else { cell.when_stored(until, result) })
+            let is_final = result.as_ref().is_err_and(GroupError::depends_on_group_state);
+            let response = if wrote { cell.when_durable(until, result) } else { cell.when_stored(until, result) };
+            Ok(cell.confirmed_if(is_final, response))
         };
         run().unwrap_or_else(|error| Outcome::Now(Err(error)))
     }

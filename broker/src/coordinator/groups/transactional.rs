@@ -96,8 +96,13 @@ impl Groups {
         producer: &TransactionalProducer,
         confirmed: Ticket,
     ) -> Result<Verdicts, TransactionalError> {
-        let (cell, verdicts, end) = self.write_commit(principal, commit, producer, TxnCheck::Open(confirmed))?;
-        cell.when_durable(end, Ok(verdicts)).wait().await
+        let group = commit.group.clone();
+        let response = match self.write_commit(principal, commit, producer, TxnCheck::Open(confirmed)) {
+            Ok((cell, verdicts, end)) => cell.when_durable(end, Ok(verdicts)),
+            Err(TransactionalError::Group(error)) if !error.depends_on_group_state() => return Err(error.into()),
+            Err(error) => self.shards.confirmed(&group, Outcome::Now(Err(error))),
+        };
+        response.wait().await
     }
 
     fn write_commit(

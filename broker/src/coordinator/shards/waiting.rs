@@ -1,11 +1,12 @@
-//! Delays a coordinator's response until the records that it depends on are on the disks of all in-sync replicas.
+//! Delays a coordinator's response until the records that it depends on are on the disks of all in-sync replicas, and a final
+//! error until this broker has confirmed that it is still the coordinator.
 
 use std::sync::Arc;
 
 use super::Cell;
 use crate::coordinator::Outcome;
 use crate::coordinator::machine::{Machine, Unserved};
-use crate::partition::NotDurable;
+use crate::partition::{Acks, NotDurable};
 
 impl<M: Machine> Cell<M> {
     /// Returns the response of an operation that wrote nothing, once the records below `until` are committed. This does not
@@ -42,6 +43,25 @@ impl<M: Machine> Cell<M> {
             WaitFailure::TooFewReplicas(_) => None,
             WaitFailure::TimedOut => Some(failure.into_unavailable::<M>()),
         })
+    }
+
+    /// Returns `response`, once this broker has confirmed that it is still the coordinator if `is_final`. Without that proof, the
+    /// client is sent to look up its coordinator again.
+    pub(in crate::coordinator) fn confirmed_if<T: Send + 'static, E: From<Unserved> + Send + 'static>(
+        &self,
+        is_final: bool,
+        response: Outcome<Result<T, E>>,
+    ) -> Outcome<Result<T, E>> {
+        let mut confirmation = Acks::default();
+        if is_final {
+            self.partition.add_confirmation(&mut confirmation, 0);
+        }
+        if confirmation.is_empty() {
+            return response;
+        }
+        Outcome::Later(Box::pin(async move {
+            if confirmation.failed().await.is_empty() { response.wait().await } else { Err(Unserved::NotHere.into()) }
+        }))
     }
 
     fn when<T: Send + 'static, E: From<Unserved> + Send + 'static>(

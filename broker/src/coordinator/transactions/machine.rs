@@ -93,6 +93,11 @@ impl Machine for Shard {
         Shard::expire(self, after, max_ids, step)
     }
 
+    fn needs_confirmation(error: &TxnError) -> bool {
+        use TxnError::{InvalidProducerIdMapping, InvalidTxnState, ProducerFenced, TransactionAbortable};
+        matches!(error, InvalidProducerIdMapping | InvalidTxnState | ProducerFenced | TransactionAbortable)
+    }
+
     fn config(config: &Arc<Config>, partition: &Partition, outside: &Outside) -> TxnConfig {
         TxnConfig {
             max_timeout_ms: config.transactions.max_timeout_ms,

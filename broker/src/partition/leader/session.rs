@@ -5,14 +5,14 @@ use std::time::Duration;
 
 /// A monotonic time that only advances; zero until it is set.
 #[derive(Debug, Default)]
-pub(super) struct Stamp(AtomicU64);
+pub(in crate::partition) struct Stamp(AtomicU64);
 
 impl Stamp {
-    pub(super) fn get(&self) -> Duration {
+    pub(in crate::partition) fn get(&self) -> Duration {
         Duration::from_nanos(self.0.load(Ordering::Acquire))
     }
 
-    fn set(&self, at: Duration) {
+    pub(in crate::partition) fn set(&self, at: Duration) {
         self.0.fetch_max(u64::try_from(at.as_nanos()).unwrap_or(u64::MAX), Ordering::AcqRel);
     }
 }

@@ -9,6 +9,7 @@ use jackdaw_storage::{Appended, LogConfig, LogDir, LogDirOptions, Origin, Ticket
 use uuid::Uuid;
 
 use super::*;
+use crate::partition::Acks;
 use crate::partition::DirHandle;
 use crate::partition::Records;
 use crate::partition::{BrokerView, Brokers};
@@ -268,7 +269,6 @@ async fn who_waits_at_a_leader_that_nobody_answers_is_told_to_look_for_another_o
     assert!(!here.partition.knows_end(), "consumers may have read more at another leader");
     here.view.heard(here.view.now());
     assert!(here.partition.knows_end());
-    assert_eq!(here.partition.known_epoch_end(4), Ok(None), "of an earlier topic of that name");
     here.view.asks_controller(here.view.now());
     let told = async {
         while here.partition.look_after_waits() {
@@ -278,10 +278,6 @@ async fn who_waits_at_a_leader_that_nobody_answers_is_told_to_look_for_another_o
     };
     assert!(matches!(soon(told).await, Err(NotDurable::CutOff)));
     assert!(!here.partition.knows_end(), "consumers may have read more at another leader");
-    assert!(
-        matches!(here.partition.known_epoch_end(4), Err(NotServed::NotLeader { .. })),
-        "they would read all of it again"
-    );
     // One follower that continues its fetch session proves that this broker is still the leader.
     let waiting = here.partition.durable(1, epoch);
     here.fetch_in(Some(9), 2, 3, 0);
@@ -612,4 +608,67 @@ fn record_of_a_coordinator_is_committed_after_the_leaders_sync_although_nothing_
         std::thread::yield_now();
     }
     assert_eq!(here.partition.log().durable_offset(), 1);
+}
+
+impl Here {
+    /// A final error that waits for a proof of leadership.
+    fn final_error(&self) -> Acks {
+        let mut acks = Acks::default();
+        self.partition.add_confirmation(&mut acks, 0);
+        acks
+    }
+
+    /// The follower receives a response, and continues its fetch session.
+    fn is_followed_by(&self, replica: i32, epoch: i32) {
+        self.fetch_in(Some(9), replica, epoch, 0);
+        self.fetch_in(Some(9), replica, epoch, 0);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_final_error_waits_for_a_proof_of_the_controller_that_is_newer_than_the_error() {
+    let here = here(2);
+    here.is(1, 3);
+    let before = here.view.now();
+    here.is_followed_by(2, 3);
+    here.is_followed_by(3, 3);
+    let error = here.final_error();
+    here.view.heard(before);
+    assert!(here.view.settle_confirmations(), "an election may have followed these proofs");
+    here.view.heard(here.view.now());
+    assert!(soon(error.failed()).await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_controller_all_followers_in_the_isr_confirm_a_final_error() {
+    let here = here(2);
+    here.is(1, 3);
+    let error = here.final_error();
+    here.is_followed_by(2, 3);
+    assert!(here.view.settle_confirmations(), "broker 3 may lead");
+    here.is_followed_by(3, 3);
+    assert!(!here.view.settle_confirmations());
+    assert!(soon(error.failed()).await.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_final_error_becomes_retriable_if_another_broker_leads_or_no_proof_arrives() {
+    let here = here(2);
+    here.is(1, 3);
+    let error = here.final_error();
+    here.is(2, 4);
+    // Below `min.insync.replicas`, the replicas outside the ISR may be elected.
+    update_role(&here.partition, &here.view, &image(1, 5, &[1]));
+    here.view.heard(here.view.now());
+    assert_eq!(soon(error.failed()).await, [0]);
+    let error = here.final_error();
+    testing::until("the wait times out", || !here.view.settle_confirmations()).await;
+    assert_eq!(soon(error.failed()).await, [0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_replica_returns_a_final_error_at_once() {
+    let here = here(1);
+    update_role(&here.partition, &here.view, &PartitionImage::new([1].into()));
+    assert!(here.final_error().is_empty());
 }

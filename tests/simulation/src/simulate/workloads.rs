@@ -1,8 +1,10 @@
-//! The workloads that the chaos run lacks without librdkafka: pipelining producers, DeleteRecords, `bursts` of acks=1, and a check of
-//! Metadata. `migration` has those of a second cluster. Each ends with its first finding.
+//! The workloads that the chaos run lacks without librdkafka: pipelining producers, clients that return to `replaced_leaders`,
+//! DeleteRecords, `bursts` of acks=1, and a check of Metadata.
+//! `migration` has those of a second cluster. Each ends with its first finding.
 
 mod bursts;
 pub(crate) mod migration;
+mod replaced_leaders;
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -10,7 +12,7 @@ use std::time::Duration;
 
 use jackdaw_chaos::external::{ChaosClient, DATA_LOSS, attempt};
 use jackdaw_client::topics::NewTopic;
-use jackdaw_client::{Client, ClientError, ClientSecurity, Connection, topic_name};
+use jackdaw_client::{Client, ClientError, ClientSecurity, Connection, Topic, topic_name};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -48,6 +50,7 @@ impl Workloads {
         let (mut tasks, is_stopping) = (JoinSet::new(), Rc::new(Cell::new(false)));
         if setup.pipelining {
             tasks.spawn_local(pipeline(ChaosClient::new(bootstrap, seed), is_stopping.clone()));
+            tasks.spawn_local(replaced_leaders::run(ChaosClient::new(bootstrap, seed), is_stopping.clone()));
         }
         if setup.deleting_records {
             tasks.spawn_local(delete_records(ChaosClient::new(bootstrap, seed), is_stopping.clone()));
@@ -97,11 +100,14 @@ async fn producer_id(client: &Client) -> Result<i64, ClientError> {
 
 async fn fetch(client: &Client, name: &str, index: i32, offset: i64) -> Result<Vec<Batch>, ClientError> {
     let topic = client.topic(name).await?;
+    fetch_from(&client.broker(topic.leader(index)?).await?, &topic, index, offset).await
+}
+
+async fn fetch_from(leader: &Connection, topic: &Topic, index: i32, offset: i64) -> Result<Vec<Batch>, ClientError> {
     let partition = FetchPartition::default().with_partition(index).with_fetch_offset(offset);
     let partition = partition.with_partition_max_bytes(FETCH_BYTES);
-    let wanted = FetchTopic::default().with_topic(topic_name(name)).with_topic_id(topic.id);
+    let wanted = FetchTopic::default().with_topic(topic_name(&topic.name)).with_topic_id(topic.id);
     let request = FetchRequest::default().with_max_wait_ms(100).with_min_bytes(1).with_max_bytes(FETCH_BYTES);
-    let leader = client.broker(topic.leader(index)?).await?;
     let mut response = leader.send(&request.with_topics(vec![wanted.with_partitions(vec![partition])])).await?;
     let fetched = response.responses.remove(0).partitions.remove(0);
     ClientError::check("fetch", fetched.error_code, None)?;
@@ -114,7 +120,14 @@ async fn produce(
     topic: &str,
     batches: impl IntoIterator<Item = BatchBuilder>,
 ) -> Result<Vec<PartitionProduceResponse>, ClientError> {
-    let connection = client.broker(client.leader(topic, 0).await?).await?;
+    produce_to(&client.broker(client.leader(topic, 0).await?).await?, topic, batches).await
+}
+
+async fn produce_to(
+    connection: &Connection,
+    topic: &str,
+    batches: impl IntoIterator<Item = BatchBuilder>,
+) -> Result<Vec<PartitionProduceResponse>, ClientError> {
     let (mut in_flight, mut responses) = (Vec::new(), Vec::new());
     for mut batch in batches {
         batch.push(jiff::Timestamp::now().as_millisecond(), None, Some(b"value".as_slice()), &[]);

@@ -186,7 +186,8 @@ pub(crate) async fn send_once(
     transactional_id: Option<&str>,
     bytes: &Bytes,
 ) -> Result<(i16, i64), ClientError> {
-    let leader = client.leader(key).await?;
+    // Like an old client, it ignores leader epochs, so a broker with outdated metadata can send it back to a replaced leader.
+    let leader = client.get().await?.leader(&key.topic, key.partition).await?;
     let connection = client.get().await?.broker(leader).await?;
     let data = PartitionProduceData::default().with_index(key.partition).with_records(Some(bytes.clone()));
     let topic = TopicProduceData::default().with_name(topic_name(&key.topic)).with_partition_data(vec![data]);
