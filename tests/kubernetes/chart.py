@@ -9,7 +9,7 @@ import yaml
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 CHART = Path(os.environ.get("JACKDAW_CHART", REPOSITORY / "packaging/helm/jackdaw"))
-IMAGE = {"image": {"repository": "jackdaw"}}
+REQUIRED = {"image": {"repository": "jackdaw"}, "auth": {"allowUnauthenticated": True}}
 SECURED = {"tls": {"secretName": "tls"}, "auth": {"secretName": "users"}}
 REGISTRY = {"schemaRegistry": {"enabled": True}}
 NODE_PORTS = {"enabled": True, "type": "NodePort", "bootstrap": {"enabled": True}}
@@ -80,7 +80,7 @@ def helm(*arguments, values=None):
     command = ["helm", *map(str, arguments)]
     if values is not None:
         command += ["--values", "-"]
-    stdin = json.dumps({**IMAGE, **(values or {})})
+    stdin = json.dumps({**REQUIRED, **(values or {})})
     return subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=600)  # noqa: PLW1510
 
 

@@ -23,6 +23,7 @@ from chart import (
 
 REJECTED = [
     ("a missing image", {"image": {}}, "Set image.repository"),
+    ("a release without authentication or a waiver", {"auth": {}}, "auth.allowUnauthenticated=true"),
     ("a misspelled value", {"brokers": {"replica": 5}}, "replica"),
     ("an even number of controllers", {"controllers": {"replicas": 2}}, "controllers"),
     ("the removal of a voter", {"brokers": {"replicas": 2}}, "cannot be removed"),
@@ -139,7 +140,8 @@ def open_ports(objects, labels, is_in_namespace=True):
 
     rules = objects["NetworkPolicy", "jackdaw"]["spec"]["ingress"]
     allowing = [rule for rule in rules if not rule.get("from") or any(map(matches, rule["from"]))]
-    return {port["port"] for rule in allowing for port in rule["ports"]}
+    ranges = [range(port["port"], port.get("endPort", port["port"]) + 1) for rule in allowing for port in rule["ports"]]
+    return set().union(*ranges)
 
 
 def check_apply():
@@ -166,6 +168,22 @@ def check_network_policy():
     check("it opens no client port to other namespaces", open_ports(objects, {}, is_in_namespace=False) == {9095, 9404})
     check("it opens the console to its peers", 8080 in open_ports(objects, {"app": "ingress"}))
     check("empty lists of peers open no port", not open_ports(closed, {}))
+
+
+def check_default_network_policy():
+    objects = render({**VARIANTS["complete"], "networkPolicy": {}})
+    selector = objects["NetworkPolicy", "jackdaw"]["spec"]["podSelector"]
+    ports = set(range(1, 65536))
+    for kind, name in [key for key in objects if key[0] in ["StatefulSet", "Deployment", "Job"]]:
+        labels = pod(objects, kind, name)["metadata"]["labels"]
+        is_node = kind == "StatefulSet"
+        check(f"the default policy covers {name} only if it is a node", selects(selector, labels) == is_node)
+        check(f"it lets {name} connect", "console" in name or open_ports(objects, labels) == ports)
+    for is_in_namespace in [True, False]:
+        closed = ports - open_ports(objects, {}, is_in_namespace)
+        place = "this namespace" if is_in_namespace else "other namespaces"
+        check(f"it closes only the internal ports to {place}", closed == {9093, 9094}, sorted(closed)[:10])
+    check("it can be disabled", ("NetworkPolicy", "jackdaw") not in render({"networkPolicy": {"enabled": False}}))
 
 
 def check_scope():
@@ -198,6 +216,7 @@ check_complete()
 check_restore()
 check_apply()
 check_network_policy()
+check_default_network_policy()
 check_scope()
 check_manual()
 check_rejections()

@@ -194,6 +194,24 @@ def variants():
     check("the API server detects a violation of Pod Security", "violate PodSecurity" in str(found), found)
 
 
+def network_policy():
+    release = Release("policy", {})
+
+    def add_policy(name, labels):
+        spec = {"podSelector": {"matchLabels": labels}, "policyTypes": ["Ingress"]}
+        api.create("NetworkPolicy", {"name": name, "namespace": release.namespace}, "networking.k8s.io/v1", spec=spec)
+
+    def has_policy(**values):
+        options = ["--namespace", release.namespace, "--dry-run=server"]
+        return "kind: NetworkPolicy" in succeeded(helm("install", "jackdaw", CHART, *options, values=values))
+
+    add_policy("database", {"app.kubernetes.io/name": "postgres"})
+    check("the policy of another application leaves the default policy in place", has_policy())
+    add_policy("deny-all", {})
+    check("the default policy does not reopen what another one closes", not has_policy())
+    check("an enabled policy is created nevertheless", has_policy(networkPolicy={"enabled": True}))
+
+
 def rolling_update(release, while_last_pod_lags=None, **changes):
     """Upgrades, and checks the ISR at the moment when each broker is to be stopped."""
     before, under_replicated = release.uids(), {}
@@ -584,6 +602,7 @@ def single():
     check_console(release, {"token": token})
     release.apply("upgrade", brokers={"replicas": 2}, controllers={"replicas": 1, "allowSingle": True})
     load.stop()
+    check("an upgrade keeps the default policy", len(release.list("networking.k8s.io/v1", "NetworkPolicy")) == 1)
     check("a single node grows to two brokers", release.status()["brokers"] == 2)
     load.check_records("after scaling")
 
@@ -718,7 +737,19 @@ def abort(error):
 
 SCENARIOS = {
     it.__name__: it
-    for it in [variants, smoke, failed_install, combined, secured, endpoints, single, apply, restore, restore_dedicated]
+    for it in [
+        variants,
+        network_policy,
+        smoke,
+        failed_install,
+        combined,
+        secured,
+        endpoints,
+        single,
+        apply,
+        restore,
+        restore_dedicated,
+    ]
 }
 
 directory = Path(sys.argv[1])

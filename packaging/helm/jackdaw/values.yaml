@@ -58,6 +58,8 @@ auth:
   # A Secret whose keys are user names and whose values are passwords. It enables SASL and ACLs on all Kafka listeners.
   # The key `node` is required: the nodes authenticate to each other with it.
   secretName: ""
+  # Allows a release without secretName, which gives full access to every pod that reaches a broker.
+  allowUnauthenticated: false
   # Users to which ACLs do not apply.
   superUsers: [admin]
 
@@ -98,10 +100,12 @@ restore:
   # More arguments of `jackdaw cluster restore`, such as --checkpoint=0-4711.
   args: []
 
-# Restricts incoming connections, if the network plugin enforces policies. Only the nodes and the upgrade check reach the
-# replication and controller ports; the external listener stays open. Each list has NetworkPolicy peers, and [] allows none.
+# Restricts incoming connections, if the network plugin enforces policies. Only the nodes and the chart's Jobs reach the
+# replication and controller ports; the external listener stays open.
 networkPolicy:
-  enabled: false
+  # null closes only those two ports, unless another policy already covers the nodes. true also restricts the other ports
+  # to the lists below, each of which has NetworkPolicy peers; [] allows none. false creates no policy.
+  enabled: null
   # Port 9092 and the Schema Registry: by default, all pods of this namespace.
   clients:
     - podSelector: {}

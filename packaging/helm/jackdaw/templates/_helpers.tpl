@@ -51,6 +51,29 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
+{{/*
+The name of another NetworkPolicy that may restrict connections to the nodes; empty if the chart is only rendered.
+Policies add up, so the default policy would reopen the ports that this one closes.
+*/}}
+{{- define "jackdaw.otherPolicy" -}}
+{{- $found := "" }}
+{{- range (lookup "networking.k8s.io/v1" "NetworkPolicy" .Release.Namespace "").items }}
+  {{- $isOther := ne .metadata.name (include "jackdaw.name" $) }}
+  {{- if and $isOther (has "Ingress" .spec.policyTypes) }}
+    {{- $policy := . }}
+    {{- range $component := list "broker" "controller" }}
+      {{- $labels := merge (include "jackdaw.selector" (list $ $component) | fromYaml) $.Values.podLabels }}
+      {{- $selects := true }}
+      {{- range $key, $value := ($policy.spec.podSelector).matchLabels }}
+        {{- $selects = and $selects (eq (get $labels $key) $value) }}
+      {{- end }}
+      {{- if $selects }}{{ $found = $policy.metadata.name }}{{ end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- $found }}
+{{- end }}
+
 {{/* Takes (list ROOT NAME). Further labels may follow. */}}
 {{- define "jackdaw.metadata" -}}
 {{- $ := first . -}}

@@ -70,3 +70,7 @@
     {{- fail "With auth.secretName, users sign in to the console with their Kafka passwords. Remove console.tokenSecretName." }}
   {{- end }}
 {{- end }}
+
+{{- if not (or .Values.auth.secretName .Values.auth.allowUnauthenticated) }}
+  {{- fail "Without authentication, every pod that reaches a broker has full access. Set auth.secretName, or auth.allowUnauthenticated=true. The upgrade of a release without authentication needs the latter." }}
+{{- end }}

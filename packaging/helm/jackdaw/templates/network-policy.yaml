@@ -1,6 +1,7 @@
-{{- if (.Values.networkPolicy).enabled }}
+{{- $policy := .Values.networkPolicy | default dict }}
+{{- $isDefault := not (kindIs "bool" $policy.enabled) }}
+{{- if or $policy.enabled (and $isDefault (not (include "jackdaw.otherPolicy" .))) }}
 {{- $name := include "jackdaw.name" . }}
-{{- $policy := .Values.networkPolicy }}
 {{- /* A rule without peers would allow all of them, so an empty list gets no rule. */}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -10,6 +11,10 @@ spec:
   podSelector:
     matchLabels:
       {{- include "jackdaw.labels" . | nindent 6 }}
+    {{- if $isDefault }}
+    matchExpressions:
+      - {key: app.kubernetes.io/component, operator: In, values: [broker, controller]}
+    {{- end }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 9093}, {port: 9094}]
@@ -19,6 +24,10 @@ spec:
               {{- include "jackdaw.labels" . | nindent 14 }}
             matchExpressions:
               - {key: app.kubernetes.io/component, operator: In, values: [broker, controller, check-upgrade, apply]}
+    {{- if $isDefault }}
+    # The ranges keep the ports of sidecars open. The chart's own are listed too, for network plugins that ignore endPort.
+    - ports: [{port: 8081}, {port: 9092}, {port: 9404}, {port: 1, endPort: 9091}, {port: 9095, endPort: 65535}]
+    {{- else }}
     - ports: [{port: 9092}, {port: 8081}]
       from:
         - podSelector:
@@ -36,5 +45,6 @@ spec:
     {{- if .Values.external.enabled }}
     # A Service may replace the client's address, so this port cannot be restricted here.
     - ports: [{port: 9095}]
+    {{- end }}
     {{- end }}
 {{- end }}
