@@ -170,11 +170,15 @@ fn holds_data(dir: &str) -> Option<bool> {
     Some(meta.try_exists().ok()? && !is_placeholder(&meta))
 }
 
-/// Whether `dir` is a directory with nothing but `lost+found` and hidden files, such as `.gitkeep`.
+/// The first entries of `dir` other than `lost+found` and hidden files, such as `.gitkeep`; `None` if it cannot be read.
 #[expect(clippy::disallowed_methods, reason = "the container's volumes are not data directories")]
-fn is_empty_dir(dir: &Path) -> bool {
+fn visible_entries(dir: &Path) -> Option<Vec<PathBuf>> {
+    // A volume of unrelated data may have millions.
+    const MOST: usize = 1000;
     let is_ignored = |name: OsString| name == "lost+found" || name.as_encoded_bytes().starts_with(b".");
-    std::fs::read_dir(dir).is_ok_and(|mut all| all.all(|entry| entry.is_ok_and(|it| is_ignored(it.file_name()))))
+    let visible =
+        std::fs::read_dir(dir).ok()?.filter(|entry| !entry.as_ref().is_ok_and(|it| is_ignored(it.file_name())));
+    visible.take(MOST).map(|entry| Some(entry.ok()?.path())).collect()
 }
 
 /// The first line of the `meta.properties` that `kafka-storage format` leaves for start scripts.

@@ -222,6 +222,7 @@ fn an_unused_volume_for_data_fails_the_first_startup_and_is_reported_later() {
         ("/var/lib/jakdaw", "/var/lib/jackdaw", "/var/lib/jakdaw/README", "KAFKA_LOG_DIRS=/var/lib/jakdaw."),
         ("/tmp/kafka_log", "/var/lib/jackdaw", "/none", "KAFKA_LOG_DIRS=/tmp/kafka_log."),
         ("/storage", "/var/lib/jackdaw", "/storage/.gitkeep", "KAFKA_LOG_DIRS=/storage."),
+        ("/data", "/var/lib/jackdaw", "/data/kafka/meta.properties", "set KAFKA_LOG_DIRS=/data/kafka."),
         ("/old", "/var/lib/jackdaw", "/old/meta.properties", "set KAFKA_LOG_DIRS=/old."),
     ] {
         let error = unused(&[point], log_dirs, stored).unwrap_err();
@@ -235,6 +236,15 @@ fn an_unused_volume_for_data_fails_the_first_startup_and_is_reported_later() {
     assert_eq!(unused(&["/disk", "/test-data"], "/disk/kafka", "/none").unwrap(), "");
     assert_eq!(unused(&["/scripts"], "/logs", "/scripts/create-topics.sh").unwrap(), "");
     assert_eq!(unused(&["/opt/kafka/logs"], "/logs", "/opt/kafka/logs/lost+found").unwrap(), "");
+}
+
+#[test]
+fn a_volume_with_unrelated_data_does_not_fail_startup_and_is_not_advised_for_the_logs() {
+    for point in ["/sample-data", "/data", "/app-logs", "/kafka"] {
+        let container = with_volumes(&[point], &[(&format!("{point}/orders.csv"), "")]);
+        let message = unused_volumes(&container, "/var/lib/jackdaw").unwrap();
+        assert!(message.contains("may be lost") && !message.contains("KAFKA_LOG_DIRS"), "{message}");
+    }
 }
 
 const BITNAMI: &str = "

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::mounts::{Env, is_in_image, path};
-use super::{IMAGE_LOG_DIRS, holds_data, is_empty_dir, read_file};
+use super::{IMAGE_LOG_DIRS, holds_data, read_file, visible_entries};
 use crate::config::{Config, definition};
 
 /// The data directories of the other images, each with the highest directory at which its volume is mounted. A volume at `/tmp`
@@ -60,13 +60,17 @@ impl Volume {
             .unwrap_or(&self.point)
     }
 
-    /// Judges by its path, or by its being empty, as a new volume is. `local` is its mount point.
-    fn looks_meant_for_data(&self, local: &Path) -> bool {
+    /// Whether its path is that of a broker's data directory, except for a typo.
+    fn is_misspelled(&self) -> bool {
+        let is_close = |dir: &str| strsim::damerau_levenshtein(&self.point.to_string_lossy(), dir) <= 2;
+        DATA_DIRS.into_iter().any(|(dir, top)| is_close(dir) || is_close(top)) || is_close(OWN_DATA_DIR)
+    }
+
+    /// Judges by its path, or by its being empty, as a new volume is.
+    fn looks_meant_for_data(&self, is_empty: bool) -> bool {
         let name = self.point.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
-        let is_new = || !OTHER_FILES.iter().any(|end| name.ends_with(end)) && is_empty_dir(local);
-        let is_misspelled = |dir: &str| strsim::damerau_levenshtein(&self.point.to_string_lossy(), dir) <= 2;
-        DATA_DIRS.into_iter().any(|(dir, top)| is_misspelled(dir) || is_misspelled(top))
-            || is_misspelled(OWN_DATA_DIR)
+        let is_new = || !OTHER_FILES.iter().any(|end| name.ends_with(end)) && is_empty;
+        self.is_misspelled()
             || name.contains("data")
             || name.ends_with("-logs")
             || ["kafka", "kraft", "jackdaw"].contains(&name.as_str())
@@ -100,7 +104,7 @@ pub(super) fn data_dir(env: &Env, preferred: Option<&str>) -> Option<String> {
 /// A message for each volume that looks meant for data, and that `config` does not use.
 ///
 /// # Errors
-/// Such a volume would outlive the container, and a log directory is new and would not.
+/// Such a volume is empty or a broker's, and would outlive the container, while a log directory is new and would not.
 pub fn unused_volumes(config: &Config, env: &Env) -> Result<Vec<String>, String> {
     let volumes = mounted(env);
     let local = |dir: &Path| path(env, &dir.to_string_lossy());
@@ -127,15 +131,29 @@ pub fn unused_volumes(config: &Config, env: &Env) -> Result<Vec<String>, String>
     // A volume with a used one inside of it holds other files, such as Bitnami's configuration.
     let is_used = |volume: &Volume| used.iter().any(|used| used.point.starts_with(&volume.point));
     for volume in volumes.iter().filter(|volume| volume.is_writable && !is_used(volume)) {
-        let candidates = [volume.data_dir().to_owned(), volume.point.clone(), volume.point.join("data")];
+        let entries = visible_entries(&local(&volume.point));
+        let is_empty = entries.as_ref().is_some_and(Vec::is_empty);
+        let mut candidates = vec![volume.data_dir().to_owned(), volume.point.clone(), volume.point.join("data")];
+        // Only in a volume that is named for data: any other may be a project's directory, with the files of unrelated brokers.
+        if !is_data_kept && volume.looks_meant_for_data(is_empty) {
+            candidates.extend(entries.iter().flatten().filter_map(|entry| Some(volume.point.join(entry.file_name()?))));
+        }
         let with_data = candidates.iter().find(|dir| holds_data(&local(dir).to_string_lossy()) == Some(true));
         let is_known = DATA_DIRS.into_iter().any(|known| volume.is_for(known))
             || env.get(IMAGE_LOG_DIRS).is_some_and(|own| Path::new(own) == local(&volume.point));
-        let is_likely = || !is_data_kept && volume.looks_meant_for_data(&local(&volume.point));
+        let is_likely = || !is_data_kept && volume.looks_meant_for_data(is_empty);
         if with_data.is_none() && (volume.is_anonymous || !(is_known || is_likely())) {
             continue;
         }
         let (point, dir) = (volume.point.display(), with_data.unwrap_or(&candidates[0]).display());
+        let is_for_broker = with_data.is_some() || is_known || volume.is_misspelled();
+        if !is_for_broker && entries.is_some_and(|entries| !entries.is_empty()) {
+            messages.push(format!(
+                "The volume at {point} has other files, and is not used for records. They are stored in {dirs}{risk}: to \
+                 keep them, mount a volume there."
+            ));
+            continue;
+        }
         if let Some(new) = new_and_transient.filter(|_| !volume.is_in_memory) {
             let new = new.display();
             return Err(format!(
