@@ -35,7 +35,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::permissions::keep_new_files_private;
+use crate::permissions::{keep_new_files_private, make_private_once};
 use declarations::{Declarations, Endpoint};
 use formatted::Formatted;
 
@@ -335,6 +335,9 @@ async fn serve(
         Err(error) if error.is_port_in_use() => return fail_on_used_port(&error),
         Err(error) => return fail(&format_args!("{error}{}", chown_hint(&error, &log_dirs).unwrap_or_default())),
     };
+    // After the startup, which has shown that these directories belong to this node.
+    let metadata_dir = running.broker.config().metadata_log_dir.clone();
+    log_dirs.iter().chain(&metadata_dir).for_each(|dir| make_private_once(dir));
     let supervision =
         Supervision { total_memory_bytes: ProcessUsage::memory_limit(), warn: |failure| tracing::warn!("{failure}") };
     let console = console.map(|console| console.spawn(&running.listening, supervision));

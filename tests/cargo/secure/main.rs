@@ -10,6 +10,7 @@ mod deployed;
 mod group_shares;
 mod mirror;
 mod node_password;
+mod permissions;
 mod quota;
 mod sasl;
 mod schemas;
