@@ -20,8 +20,8 @@ use super::trust::{Clients, Servers, Trust};
 use super::{names, suites};
 use crate::Principal;
 
-const KEYSTORE: &str = "ssl.keystore.location";
-pub(super) const KEY: &str = "ssl.keystore.key";
+pub(crate) const KEYSTORE: &str = "ssl.keystore.location";
+pub(crate) const KEY: &str = "ssl.keystore.key";
 const CHAIN: &str = "ssl.keystore.certificate.chain";
 const TRUSTSTORE: &str = "ssl.truststore.location";
 const TRUSTED: &str = "ssl.truststore.certificates";
@@ -145,7 +145,8 @@ impl Settings {
     /// These settings without any trust, if they name another truststore or revocation list than `before` and it is unusable.
     pub(super) fn without_unusable_trust(&self, before: &Settings) -> Option<Settings> {
         let is_replaced = [TRUSTSTORE, TRUSTED, CRL].iter().any(|name| self.get(name) != before.get(name));
-        (is_replaced && self.trust().is_err()).then(|| Settings { trusts_no_peer: true, ..self.clone() })
+        (is_replaced && (self.lacks_client_truststore() || self.trust().is_err()))
+            .then(|| Settings { trusts_no_peer: true, ..self.clone() })
     }
 
     /// The first certificate of each usable key.
@@ -233,6 +234,13 @@ impl Settings {
         Ok(Some((Keys(keys), skipped)))
     }
 
+    /// Whether client certificates are requested without a truststore. The system's CAs are no default for them, because
+    /// they issue certificates to the public.
+    fn lacks_client_truststore(&self) -> bool {
+        let has_truststore = self.get(TRUSTSTORE).is_some() || self.get(TRUSTED).is_some();
+        self.get(CLIENT_AUTH).is_some_and(|word| word != "none") && !has_truststore && !self.trusts_no_peer
+    }
+
     /// The truststore or, without one, the CAs of this machine: the only files that this crate reads.
     fn trust(&self) -> Result<Trust, TlsError> {
         if self.trusts_no_peer {
@@ -268,13 +276,14 @@ impl Settings {
         let keys = Arc::new(keys);
         let verifier: Arc<dyn ClientCertVerifier> = match self.get(CLIENT_AUTH).unwrap_or("none") {
             "none" => WebPkiClientVerifier::no_client_auth(),
-            word => match self.trust()? {
-                trust if trust.is_empty() && !self.trusts_no_peer => {
-                    let reason = format!("this machine has no trusted CA certificates: set {TRUSTSTORE}");
-                    return Err(TlsError::Setting { setting: CLIENT_AUTH, value: word.to_owned(), reason });
-                }
-                trust => Arc::new(Clients { trust, is_required: word == "required" }),
-            },
+            word if self.lacks_client_truststore() => {
+                let reason = format!(
+                    "client certificates need a truststore: set {TRUSTSTORE} to a file with the CAs that issue them. To \
+                     accept the certificates of all public CAs, name the system's bundle there"
+                );
+                return Err(TlsError::Setting { setting: CLIENT_AUTH, value: word.to_owned(), reason });
+            }
+            word => Arc::new(Clients { trust: self.trust()?, is_required: word == "required" }),
         };
         let text = self.get(RULES).unwrap_or("DEFAULT");
         let unread = |reason| TlsError::Setting { setting: RULES, value: text.to_owned(), reason };

@@ -465,3 +465,24 @@ fn records_that_become_unreadable_while_they_are_encrypted_are_not_sent() {
     assert!(records.unwrap_or_default().is_empty(), "[DATA_LOSS] zeros were served as records");
     broker.wait_for_log("taking the log directory offline");
 }
+
+#[test]
+fn client_certificates_are_checked_against_the_cas_of_the_system_only_if_the_truststore_names_them() {
+    let files = Files::new();
+    let authority = Authority::new("public");
+    let keystore = files.write("keystore.pem", authority.issue("broker").pem());
+    let bundle = files.write("bundle.pem", authority.pem());
+    let with = |client_auth| {
+        let settings = [("ssl.keystore.location", keystore.as_str()), ("ssl.client.auth", client_auth)];
+        options(BOTH, &settings).environment("SSL_CERT_FILE", &bundle)
+    };
+    for client_auth in ["required", "requested"] {
+        let error = String::from_utf8(with(client_auth).refused().stderr).unwrap();
+        assert!(error.contains("client certificates need a truststore"), "{error}");
+    }
+    let alice = authority.client(Some(&authority.issue("alice")));
+    for options in [with("none"), with("required").set("ssl.truststore.location", &bundle)] {
+        let broker = options.start();
+        handshake(address_of(&broker, "SSL"), &alice).unwrap();
+    }
+}

@@ -87,3 +87,28 @@ fn a_certificate_for_another_name_or_fewer_hosts_takes_over_only_where_that_is_a
         check(with_certificate(&[(setting, "true")], name, hosts)).unwrap();
     }
 }
+
+#[test]
+fn only_a_listener_that_requests_client_certificates_needs_a_truststore() {
+    let server = |client_auth| with_certificate(&[(CLIENT_AUTH, client_auth)], "a", &["x"]).server();
+    server("none").unwrap();
+    for client_auth in ["required", "requested"] {
+        let error = server(client_auth).unwrap_err().to_string();
+        assert!(error.contains("set ssl.truststore.location"), "{error}");
+    }
+}
+
+#[test]
+fn a_listener_that_loses_its_truststore_trusts_no_client() {
+    use crate::tls::reload::{Active, Usage};
+    let own = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let chain = own.cert.pem();
+    let key = own.signing_key.serialize_pem();
+    let trusting = |trusted| {
+        let values = [(CHAIN, &*chain), (KEY, &*key), (CLIENT_AUTH, "required"), (TRUSTED, trusted)];
+        Settings::new(values, |path| Err(path.to_owned()))
+    };
+    let active = Active::new(trusting(&chain), Usage { accepts: true, connects: false }).unwrap();
+    active.validate(trusting(""), 0).unwrap_err();
+    assert!(active.restore(&trusting("")).active.unwrap().trusts_no_peer());
+}

@@ -44,7 +44,7 @@ pub(super) const DEFS: &[Def] = &[
         Medium,
         PerBroker,
         "Whether clients of SSL listeners authenticate with a certificate: required, requested (optional) or none. \
-         For SASL_SSL it applies only if set with the listener's prefix.",
+         For SASL_SSL it applies only if set with the listener's prefix. It requires a truststore.",
     ),
     row(
         "ssl.crl.location",
@@ -193,8 +193,8 @@ pub(super) const DEFS: &[Def] = &[
         Check::Any,
         Medium,
         PerBroker,
-        "The file with the trusted certificates of CAs and individual peers: PEM, PKCS12 or JKS. If not set, the \
-         system's trusted certificates are used. A new file is loaded without a restart.",
+        "The file with the trusted certificates of CAs and individual peers: PEM, PKCS12 or JKS. Client certificates \
+         (ssl.client.auth) require a truststore; without one, servers are checked against the system's CAs. A new file is loaded without a restart.",
     ),
     row(
         "ssl.truststore.password",
