@@ -4,6 +4,7 @@
 //! requests; [`Lookup`] finds the ACLs that a [`Filter`] matches.
 
 mod filter;
+mod host;
 mod index;
 mod lookup;
 mod trie;
@@ -13,6 +14,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub use filter::{Filter, PatternFilter};
+pub use host::{Host, HostError, Subnet};
 pub use index::{Index, Rights};
 pub use lookup::Lookup;
 
@@ -159,7 +161,7 @@ pub struct Acl {
     pub pattern: PatternType,
     /// `User:*` is everybody.
     pub principal: Principal,
-    /// An address, or [`WILDCARD`].
+    /// The text of a [`Host`], as it was given. Any other text matches no client.
     pub host: String,
     pub operation: Operation,
     pub permission: Permission,

@@ -10,7 +10,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
 use jackdaw_protocol::messages::create_acls_response::AclCreationResult;
 use jackdaw_protocol::messages::{CreateAclsRequest, CreateAclsResponse, ResponseError};
-use jackdaw_security::acl::{Acl, CLUSTER, Lookup, Operation, PatternType, Permission, ResourceType};
+use jackdaw_security::acl::{Acl, CLUSTER, Host, Lookup, Operation, PatternType, Permission, ResourceType};
 use uuid::Uuid;
 
 use super::errors::{self, Failure};
@@ -97,6 +97,7 @@ fn rule(asked: &AclCreation) -> Result<Acl, String> {
     if resource.is_empty() {
         return Err("Invalid empty resource name".to_owned());
     }
+    Host::check_storable(&asked.host).map_err(|error| error.to_string())?;
     let pattern = asked.resource_pattern_type;
     Ok(Acl {
         resource_type,

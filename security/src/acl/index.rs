@@ -1,5 +1,5 @@
 //! The index that authorizes requests. A check, and the addition or removal of an ACL, cost a few lookups however many ACLs
-//! exist.
+//! exist. A check needs one more lookup for each prefix length among the subnets of a principal and pattern.
 //!
 //! ACLs are stored by principal, then by resource pattern, then by host. All levels are persistent, so a published index
 //! shares its memory with the next one. The operations that an ALLOW implies are computed when the ACL is added.
@@ -12,13 +12,13 @@ use imbl::shared_ptr::DefaultSharedPtr;
 use imbl::{GenericHashMap, OrdMap};
 
 use super::trie::Trie;
-use super::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use super::{Acl, Host, Operation, PatternType, Permission, ResourceType, Subnet, WILDCARD};
 use crate::principal::{Principal, USER};
 
 // The estimated memory of the levels of the index, without their names. A trie may need an inner node for each entry.
 const PRINCIPAL_BYTES: usize = 576;
 const RULED_PATTERN_BYTES: usize = 336;
-const GRANTED_PATTERN_BYTES: usize = 432;
+const GRANTED_PATTERN_BYTES: usize = 448;
 /// The first node of a map of hosts.
 const HOSTS_BYTES: usize = 576;
 const HOST_BYTES: usize = 192;
@@ -73,8 +73,7 @@ impl Acl {
                 PatternType::Literal => self.resource == name || self.resource == WILDCARD,
                 PatternType::Prefixed => name.starts_with(&self.resource),
             }
-            && (self.host == WILDCARD
-                || self.host.parse::<IpAddr>().is_ok_and(|own| own.to_canonical() == host.to_canonical()))
+            && self.host.parse::<Host>().is_ok_and(|own| own.contains(host))
     }
 }
 
@@ -99,7 +98,9 @@ struct HostAcls {
 #[derive(Clone, Debug, Default)]
 struct ByHost {
     everywhere: HostAcls,
-    at: OrdMap<IpAddr, Arc<HostAcls>>,
+    at: OrdMap<Subnet, Arc<HostAcls>>,
+    /// Bit N is set if a key of `at` has the prefix length N. A whole address is always looked up, so 128 needs no bit.
+    prefix_lengths: u128,
 }
 
 impl ByHost {
@@ -109,17 +110,42 @@ impl ByHost {
             of_host.rights = Rights::default();
             of_host.acls.iter().for_each(|acl| of_host.rights.add(Rights::of(acl)));
         };
-        if host == WILDCARD {
-            apply(&mut self.everywhere);
-        } else if let Ok(address) = host.parse::<IpAddr>() {
-            // Any other text matches no client.
-            let address = address.to_canonical();
-            let mut of_host = self.at.remove(&address).unwrap_or_default();
-            apply(Arc::make_mut(&mut of_host));
-            if !of_host.acls.is_empty() {
-                self.at.insert(address, of_host);
+        match host.parse() {
+            Ok(Host::Any) => apply(&mut self.everywhere),
+            Ok(Host::Subnet(subnet)) => {
+                let mut of_host = self.at.remove(&subnet).unwrap_or_default();
+                apply(Arc::make_mut(&mut of_host));
+                if !of_host.acls.is_empty() {
+                    self.at.insert(subnet, of_host);
+                }
+                self.update_prefix_length(subnet.prefix_length());
             }
+            // Any other text matches no client.
+            Err(_) => {}
         }
+    }
+
+    fn update_prefix_length(&mut self, length: u8) {
+        let bit = 1_u128.unbounded_shl(length.into());
+        let first = self.at.get_next(&Subnet::lower_bound(length));
+        if first.is_some_and(|(subnet, _)| subnet.prefix_length() == length) {
+            self.prefix_lengths |= bit;
+        } else {
+            self.prefix_lengths &= !bit;
+        }
+    }
+
+    /// The ACLs for all hosts, for the address `host`, and for each subnet that contains it.
+    fn matching(&self, host: IpAddr) -> impl Iterator<Item = &HostAcls> {
+        let address = Subnet::of_address(host);
+        let mut remaining = self.prefix_lengths;
+        let subnets = std::iter::from_fn(move || {
+            let length = u8::try_from(remaining.trailing_zeros()).ok().filter(|it| *it < address.prefix_length())?;
+            remaining &= remaining - 1;
+            Subnet::around(host, length)
+        });
+        let found = std::iter::once(address).chain(subnets).filter_map(|subnet| self.at.get(&subnet));
+        std::iter::once(&self.everywhere).chain(found.map(|of_host| &**of_host))
     }
 
     fn is_empty(&self) -> bool {
@@ -134,16 +160,15 @@ impl ByHost {
 
     fn rights(&self, host: IpAddr) -> Rights {
         let mut rights = self.everywhere.rights;
-        if let Some(of_host) = self.at.get(&host) {
-            rights.add(of_host.rights);
+        if !self.at.is_empty() {
+            self.matching(host).for_each(|of_host| rights.add(of_host.rights));
         }
         rights
     }
 
     /// The first ACL that gives a client at `host` this permission for the operation.
     fn deciding(&self, host: IpAddr, permission: Permission, operation: Operation) -> Option<&Acl> {
-        let of_host = self.at.get(&host).into_iter().flat_map(|of_host| &of_host.acls);
-        self.everywhere.acls.iter().chain(of_host).map(|acl| &**acl).find(|acl| {
+        self.matching(host).flat_map(|of_host| &of_host.acls).map(|acl| &**acl).find(|acl| {
             let Rights { allowed, denied } = Rights::of(acl);
             acl.permission == permission && (allowed | denied) & operation.bit() != 0
         })

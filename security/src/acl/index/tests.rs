@@ -3,6 +3,9 @@ use proptest::prelude::*;
 use super::*;
 
 const HERE: &str = "10.0.0.1";
+/// Subnets that contain [`HERE`].
+const AROUND_HERE: [&str; 5] = ["0.0.0.0/0", "10.0.0.0/8", "10.9.9.9/8", "10.0.0.0/31", "10.0.0.1/32"];
+const ELSEWHERE: [&str; 6] = ["10.0.0.2", "a host", "11.0.0.0/8", "10.0.0.2/31", "::/0", "10.0.0.0/33"];
 
 fn rule(permission: Permission, operation: Operation, pattern: PatternType, name: &str, who: &str) -> Acl {
     Acl {
@@ -28,7 +31,7 @@ fn by_the_book(acls: &[Acl], who: &Principal, host: IpAddr, operation: Operation
     };
     let is_for = |acl: &&Acl| {
         (acl.principal == *who || acl.principal == Principal::user(WILDCARD))
-            && (acl.host == WILDCARD || acl.host == host.to_string())
+            && (acl.host == WILDCARD || acl.host == host.to_string() || AROUND_HERE.contains(&acl.host.as_str()))
     };
     let says = |acl: &&Acl, permission| {
         let implies = permission == Permission::Allow
@@ -50,7 +53,12 @@ pub(in crate::acl) fn acls() -> impl Strategy<Value = Vec<Acl>> {
     let resource_type = prop_oneof![4 => Just(ResourceType::Topic), 1 => Just(ResourceType::Group)];
     let pattern = proptest::sample::select(PatternType::ALL);
     let permission = prop_oneof![3 => Just(Permission::Allow), 1 => Just(Permission::Deny)];
-    let host = proptest::sample::select(&["*", HERE, "10.0.0.2", "a host"][..]);
+    let host = prop_oneof![
+        Just("*"),
+        Just(HERE),
+        proptest::sample::select(&AROUND_HERE[..]),
+        proptest::sample::select(&ELSEWHERE[..])
+    ];
     let operation = proptest::sample::select(Operation::ALL);
     let name = prop_oneof![4 => "[ab]{1,4}", 2 => "aabaabaab[ab]{0,3}", 1 => Just("*".to_owned())];
     let who = proptest::sample::select(&["*", "alice", "bob"][..]);
@@ -145,7 +153,13 @@ fn what_is_forbidden_wins_and_implies_nothing() {
 #[test]
 fn an_address_has_one_identity_however_it_is_written() {
     let mut acl = rule(Permission::Allow, Operation::Read, PatternType::Literal, "t", "alice");
-    for (written, comes_from) in [("0:0:0:0:0:0:0:1", "::1"), ("10.0.0.1", "::ffff:10.0.0.1"), ("::1", "::1")] {
+    for (written, comes_from) in [
+        ("2001:DB8::/32", "2001:db8::7"),
+        ("10.0.0.0/8", "::ffff:10.0.0.1"),
+        ("0:0:0:0:0:0:0:1", "::1"),
+        ("10.0.0.1", "::ffff:10.0.0.1"),
+        ("::1", "::1"),
+    ] {
         acl.host = written.into();
         let host = comes_from.parse().expect("an address");
         let index = Index::new([&acl]);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jackdaw_client::Client;
 use jackdaw_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
-use jackdaw_security::acl::{Acl, Filter, Operation, PatternType, Permission, ResourceType};
+use jackdaw_security::acl::{Acl, Filter, Host, Operation, PatternType, Permission, ResourceType};
 use jackdaw_terminal::output::{CliError, Confirmation};
 use jackdaw_terminal::report::Report;
 
@@ -25,12 +25,12 @@ pub(crate) async fn copy(
         let shown = Shown::read(resource, entry);
         match parse(resource, entry) {
             Some(_) if ours.contains(&shown) => {}
-            Some(acl) => drop(missing.insert(acl)),
-            None if entry.permission_type == Permission::Allow.code() => {
+            Some(acl) if Host::check_storable(&acl.host).is_ok() => drop(missing.insert(acl)),
+            _ if entry.permission_type == Permission::Allow.code() => {
                 report.failed(&format!("cannot copy the unsupported ACL {}", shown.line()));
             }
             // Without it, the others could allow more than they do at the source.
-            None => {
+            _ => {
                 return Err(CliError::Failed(format!(
                     "cannot copy the unsupported ACL {}; nothing was added",
                     shown.line()

@@ -1,12 +1,10 @@
 //! The flags of `kafka-acls.sh`, and their conversion to ACLs and ACL filters.
 
-use std::net::IpAddr;
-
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use jackdaw_security::Principal;
 use jackdaw_security::acl::{
-    Acl, CLUSTER, Filter, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
+    Acl, CLUSTER, Filter, Host, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
 };
 
 /// The ACLs of a subject are those of a topic with this prefix, which no real topic can have.
@@ -51,10 +49,10 @@ pub struct Entries {
     /// Principal to deny, which overrides any ACL that allows; may be repeated
     #[arg(long = "deny-principal", value_name = "USER:NAME")]
     pub denied: Vec<Principal>,
-    /// IP address from which the principals are allowed [default: all hosts]
+    /// IP address or subnet, such as 10.0.0.0/8, from which the principals are allowed [default: all hosts]
     #[arg(long = "allow-host", value_name = "ADDRESS", requires = "allowed")]
     pub allowed_hosts: Vec<String>,
-    /// IP address from which the principals are denied [default: all hosts]
+    /// IP address or subnet from which the principals are denied [default: all hosts]
     #[arg(long = "deny-host", value_name = "ADDRESS", requires = "denied")]
     pub denied_hosts: Vec<String>,
     /// Operation to allow or deny: read, write, create, delete, alter, describe, describe-configs, alter-configs, ...;
@@ -228,11 +226,8 @@ impl Entries {
 
     /// Names of hosts are not looked up: a rule for one would be for nobody, and forbid nobody.
     pub fn check_hosts(&self) -> Result<(), String> {
-        let is_address = |host: &&String| *host == WILDCARD || host.parse::<IpAddr>().is_ok();
-        match self.allowed_hosts.iter().chain(&self.denied_hosts).find(|host| !is_address(host)) {
-            None => Ok(()),
-            Some(host) => Err(format!("{host:?} is not an IP address: use an address such as 10.0.0.1 or ::1, or *")),
-        }
+        let mut hosts = self.allowed_hosts.iter().chain(&self.denied_hosts);
+        hosts.try_for_each(|host| host.parse::<Host>().map(drop)).map_err(|error| error.to_string())
     }
 
     fn who(&self) -> impl Iterator<Item = (Permission, &Principal, &str)> {

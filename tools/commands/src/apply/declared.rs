@@ -1,12 +1,11 @@
 //! Reads `KafkaTopic` and `KafkaUser` documents, and rejects every field that Strimzi's definitions lack.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 use std::path::PathBuf;
 
 use jackdaw_client::human;
 use jackdaw_security::Principal;
-use jackdaw_security::acl::{Acl, CLUSTER, PatternType, Permission, ResourceType, WILDCARD};
+use jackdaw_security::acl::{Acl, CLUSTER, Host, HostError, PatternType, Permission, ResourceType, WILDCARD};
 use jackdaw_terminal::output::CliError;
 
 use super::documents::{Documents, text_at};
@@ -313,9 +312,14 @@ fn read_acls(entry: &Node, user: &str, warnings: &mut Vec<String>) -> Result<Vec
     let pattern = pattern.map_or(Ok(PatternType::Literal), |node| node.one_of(PATTERNS))?;
     let permission = entry.get("type")?.map_or(Ok(Permission::Allow), |node| node.one_of(PERMISSIONS))?;
     let host = entry.get("host")?.map_or(Ok(WILDCARD), Node::text)?;
-    if host != WILDCARD && host.parse::<IpAddr>().is_err() {
-        let message = format!("`{host}` is neither an IP address nor \"*\", so this ACL may match no client");
-        warnings.push(entry.required("host")?.at.message(message));
+    match host.parse::<Host>() {
+        Ok(_) => {}
+        Err(HostError::NotAnAddress(_)) => {
+            let message =
+                format!("`{host}` is neither an IP address, a subnet nor \"*\", so this ACL may match no client");
+            warnings.push(entry.required("host")?.at.message(message));
+        }
+        Err(error) => return Err(entry.required("host")?.at.message(error)),
     }
     let operations = entry.required(field)?;
     let acl = |node: &Node| {

@@ -50,7 +50,7 @@ pub(super) async fn add(change: &mut Change) -> Applied {
             [""].into_iter().chain(Operation::ALL.iter().map(|it| it.name())).collect(),
         ),
         Field::text("principal", "Principal", "User:alice, or User:* for all."),
-        Field::text("host", "Host", "An IP address. Empty for all."),
+        Field::text("host", "Host", "An IP address or a subnet. Empty for all."),
     ];
     change.form(TAB.add_label, BACK, fields)?;
     let acl = validated(parse(KEYS.map(|key| change.value(key)))?)?;

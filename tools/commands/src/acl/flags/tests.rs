@@ -64,7 +64,7 @@ fn principals_hosts_and_operations_are_combined() {
 fn a_rule_is_for_an_address_and_not_for_the_name_of_a_host() {
     let check =
         |host: &str| line(&format!("--topic t --deny-principal User:* --deny-host {host}")).entries.check_hosts();
-    assert!(["10.0.0.1", "::1", "*"].iter().all(|host| check(host).is_ok()));
+    assert!(["10.0.0.1", "::1", "10.0.0.0/8", "2001:db8::/32", "*"].iter().all(|host| check(host).is_ok()));
     assert!(check("localhost").is_err_and(|error| error.contains("\"localhost\" is not an IP address")));
 }
 
