@@ -8,6 +8,7 @@ use crate::sasl::client_credentials::TokenEndpoint;
 use crate::sasl::jaas::{self, Entry};
 use crate::sasl::kerberos;
 use crate::sasl::oauth::redacted_url;
+use crate::tls::settings::{KEY, KEYSTORE};
 use crate::tls::{Dialer, Settings, TlsError};
 
 const PROTOCOL: &str = "security.protocol";
@@ -84,6 +85,13 @@ impl ClientSecurity {
         let login = has_sasl.then(|| login(properties)).transpose()?;
         Ok(ClientSecurity { tls, login })
     }
+}
+
+/// Whether a client with these properties authenticates, with SASL or with a certificate.
+pub fn has_credentials(properties: &Properties) -> bool {
+    let protocol = given(properties, PROTOCOL).unwrap_or_default().to_ascii_uppercase();
+    let has_key = given(properties, KEY).is_some() || given(properties, KEYSTORE).is_some();
+    protocol.starts_with("SASL_") || protocol == "SSL" && has_key
 }
 
 pub(crate) fn given<'a>(properties: &'a Properties, name: &str) -> Option<&'a str> {

@@ -89,6 +89,9 @@ async fn apply(
     let image = broker.topics.store().active_catalog().map_err(|error| errors::change(&error))?.image().clone();
     let found = match change.mirror_to_inspect(&image).map_err(|error| errors::mirror(&error))? {
         Some(mirror) => {
+            if broker.authorizer.is_none() {
+                change.check_lent_credentials(&image, &mirror).map_err(|error| errors::mirror(&error))?;
+            }
             let inspected = tokio::time::timeout(INSPECTION_TIMEOUT, inspect(broker, &change.name, &mirror)).await;
             let late =
                 |_| SourceError::Unavailable(format!("the source did not respond within {INSPECTION_TIMEOUT:?}"));

@@ -72,7 +72,12 @@ fn describe(
         status::add_warnings(&mut topics, &status);
         let mut groups = if request.wants_local_groups { local_groups(ctx.broker, image, name) } else { Vec::new() };
         groups.retain(|group| ctx.would_be_allowed(Operation::Describe, ResourceType::Group, group));
-        let described = || mirror(name, stored).with_local_groups(groups.iter().map(|group| wire(group)).collect());
+        let lends_credentials = ctx.broker.authorizer.is_none() && stored.forwards_with_credentials();
+        let described = || {
+            mirror(name, stored)
+                .with_lends_credentials(lends_credentials)
+                .with_local_groups(groups.iter().map(|group| wire(group)).collect())
+        };
         mirrors.push(limit.admit(|| status::with_status(described(), &status, ctx))?.with_topics(topics));
     }
     Ok(DescribeMirrorsResponse::default()

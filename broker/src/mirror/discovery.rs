@@ -96,7 +96,7 @@ pub(crate) async fn inspect(broker: &Broker, name: &str, mirror: &Mirror) -> Res
     if mirror.forward {
         let topics = Vec::from_iter(found.topics.iter().map(|topic| Arc::from(topic.name.as_str())));
         source.check_forwarding(mirror, &topics).await?;
-        if broker.authorizer.is_none() && !mirror.properties.0.is_empty() {
+        if broker.authorizer.is_none() && mirror.forwards_with_credentials() {
             warnings.push(NO_AUTHORIZER.to_owned());
         }
     }

@@ -42,6 +42,8 @@ api! {
             left_groups: Vec<StrBytes> [tag 1],
             /// 1 if writes are forwarded to the source, and 0 if not.
             forward: i8 [tag 2] = -1,
+            /// Allows forwarding with credentials although this cluster has no authorizer.
+            without_authorizer: bool [tag 3],
         }
         pub struct MirrorProperty {
             name: StrBytes,
@@ -130,6 +132,8 @@ api! {
             forward: bool [tag 1],
             /// The groups of this node's coordinator that have committed or consume here, in topics that are not stopped.
             local_groups: Vec<StrBytes> [tag 2],
+            /// Whether it forwards with credentials, and this node has no authorizer.
+            lends_credentials: bool [tag 3],
         }
         pub struct ActiveGroup {
             name: StrBytes,

@@ -56,3 +56,20 @@ fn what_cannot_be_used_is_told_with_what_to_write_and_without_a_secret() {
         assert!(error.contains(words) && !error.contains("geheim"), "{error}");
     }
 }
+
+#[test]
+fn sasl_and_a_client_certificate_are_credentials_but_a_truststore_is_not() {
+    for (protocol, setting, expected) in [
+        ("sasl_plaintext", "client.id", true),
+        ("SASL_SSL", "client.id", true),
+        ("SSL", "ssl.keystore.key", true),
+        ("SSL", "ssl.keystore.location", true),
+        ("SSL", "ssl.truststore.certificates", false),
+        ("PLAINTEXT", "ssl.keystore.key", false),
+        ("", "client.id", false),
+    ] {
+        let properties =
+            [(PROTOCOL, protocol), (setting, "x")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+        assert_eq!(has_credentials(&properties.into()), expected, "{protocol} with {setting}");
+    }
+}

@@ -2,6 +2,7 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener};
+use std::process::Command;
 
 use jackdaw_protocol::messages::alter_mirror_request::MirrorProperty;
 use jackdaw_protocol::messages::create_acls_request::AclCreation;
@@ -13,8 +14,9 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_security::acl::{Operation, ResourceType};
 use jackdaw_test_support::batch::Batch;
+use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, Client, Options};
+use jackdaw_test_support::{Broker, Client, Options, commands};
 
 use crate::deployed::Issuer;
 use crate::support::{Authority, Files, UNSIGNED_TOKENS, address_of, start};
@@ -177,7 +179,7 @@ fn a_denied_group_prevents_the_promotion_only_if_the_mirror_names_it() {
     let acl = "kafka-acls.sh --add --allow-principal User:mirror --operation";
     target.wait_for("the missing ACL", || is_rejected(client, &action("promote"), &format!("{acl} Describe --group")));
 
-    let forward = action("alter").with_forward(1);
+    let forward = action("alter").with_forward(1).with_without_authorizer(true);
     assert!(is_rejected(client, &forward, &format!("{acl} Write --topic 't'")));
     allow(admin, Operation::Write, ResourceType::Topic, "t");
     allow(admin, Operation::Describe, ResourceType::Group, "denied");
@@ -188,6 +190,57 @@ fn a_denied_group_prevents_the_promotion_only_if_the_mirror_names_it() {
     target.wait_for("the promotion", || client.call(0, &action("promote")).error_code == 0);
     let offsets = client.call(7, &OffsetFetchRequest::default().with_group_id(GroupId(text("app"))).with_topics(None));
     assert_eq!(offsets.topics[0].partitions[0].committed_offset, 1);
+}
+
+#[test]
+fn forwarding_with_credentials_needs_an_authorizer_or_an_option_and_continues_once_it_is_enabled() {
+    let users = format!("{MODULE} required user_mirror=geheim;");
+    let source =
+        start(&["PLAINTEXT", "SASL_PLAINTEXT"], &[("sasl.enabled.mechanisms", "PLAIN"), ("sasl.jaas.config", &users)]);
+    requests::create_topic(&mut Client::connect(address_of(&source, "PLAINTEXT")), "t", 1);
+    let files = Files::new();
+    let credentials = files.write(
+        "source.properties",
+        format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={MODULE} required username=mirror password=geheim;"),
+    );
+    let secured = format!("--from {} --from-config {credentials}", address_of(&source, "SASL_PLAINTEXT"));
+    let jackdaw = |broker: &Broker, words: &str| {
+        commands::run(Command::new(binary()).args(words.split(' ')).args(["-b", &broker.address().to_string()]), "")
+    };
+    let assert_rejected = |broker: &Broker, words: &str| {
+        let error = jackdaw(broker, &format!("mirror {words} --yes")).expect(1).err;
+        assert!(error.contains("no authorizer") && error.contains("--without-authorizer"), "{words}: {error}");
+    };
+    let is_reported = |broker: &Broker| jackdaw(broker, "doctor").out.contains("[mirror-lends-credentials]");
+
+    let mut target = Broker::start();
+    assert_rejected(&target, &format!("create old {secured} --topics t --forward"));
+    // Properties without credentials lend nothing.
+    let anonymous = files.write("anonymous.properties", "client.id=mirror");
+    let open = format!("--from {} --from-config {anonymous}", address_of(&source, "PLAINTEXT"));
+    jackdaw(&target, &format!("mirror create old {open} --topics t --forward --yes")).expect(0);
+    assert!(!is_reported(&target));
+    assert_rejected(&target, &format!("alter old {secured}"));
+    jackdaw(&target, &format!("mirror alter old {secured} --no-forward --yes")).expect(0);
+    assert_rejected(&target, "alter old --forward");
+    assert!(!is_reported(&target));
+
+    jackdaw(&target, "mirror alter old --forward --without-authorizer --yes").expect(0);
+    assert!(target.stop().success());
+    target.start_again();
+    jackdaw(&target, &format!("mirror alter old {secured} --topics t,u --yes")).expect(0);
+    let client = &mut target.client();
+    target.wait_for("a forwarded write", || {
+        requests::produce_bytes(client, "t", 0, Batch::of(["v"]).bytes()).error_code == 0
+    });
+    assert!(jackdaw(&target, "doctor").expect(1).out.contains("[mirror-lends-credentials]"));
+    jackdaw(&target, "mirror failover old --yes").expect(0);
+    assert!(!is_reported(&target));
+
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let target = Options::new().set("authorizer.class.name", authorizer).set("super.users", "User:ANONYMOUS").start();
+    jackdaw(&target, &format!("mirror create old {secured} --topics t --forward --yes")).expect(0);
+    assert!(!is_reported(&target));
 }
 
 #[test]

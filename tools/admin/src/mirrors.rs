@@ -43,6 +43,9 @@ pub struct Mirror {
     pub failback: bool,
     /// Whether writes and commits are forwarded to the source.
     pub forward: bool,
+    /// The brokers without an authorizer that forward with the mirror's credentials.
+    #[serde(skip)]
+    pub(crate) lending_brokers: BTreeSet<i32>,
     /// Of the topics that are not stopped.
     #[serde(flatten)]
     pub progress: Progress,
@@ -168,6 +171,7 @@ impl Mirror {
         self.offsets_error = self.offsets_error.take().or_else(|| optional(it.offsets_error.as_ref()));
         self.offsets_age_seconds =
             self.offsets_age_seconds.into_iter().chain(seconds(it.offsets_age_ms)).reduce(f64::max);
+        self.lending_brokers.extend(it.lends_credentials.then_some(node));
         for reported in &it.active_groups {
             let group = self.active_groups.entry(reported.name.to_string()).or_default();
             group.has_source_members |= reported.has_source_members;

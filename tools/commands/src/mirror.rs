@@ -185,6 +185,9 @@ struct SettingsArgs {
     /// Reject writes again, as a new mirror does
     #[arg(long, conflicts_with = "forward")]
     no_forward: bool,
+    /// Allow forwarding with credentials although this cluster has no authorizer; every client can then write to the source
+    #[arg(long, conflicts_with = "no_forward")]
+    without_authorizer: bool,
 }
 
 /// A mirror, or some of its topics.
@@ -258,6 +261,7 @@ impl SettingsArgs {
             throttle: self.throttle,
             failback: false,
             forward: (self.forward || self.no_forward).then_some(self.forward),
+            without_authorizer: self.without_authorizer,
         })
     }
 }

@@ -220,6 +220,11 @@ impl Mirrors {
 }
 
 impl Mirror {
+    /// Whether the writes and commits of local clients reach the source as an authenticated principal.
+    pub fn forwards_with_credentials(&self) -> bool {
+        self.forward && jackdaw_security::client::has_credentials(&self.properties.0)
+    }
+
     /// Whether a source topic of that name is to be copied. Kafka's internal topics never are.
     pub fn matches_topic(&self, name: &str) -> bool {
         pattern::selects(&self.topic_patterns, name)

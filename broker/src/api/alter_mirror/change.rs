@@ -45,6 +45,7 @@ pub(super) struct Change {
     pub(super) validate_only: bool,
     definition: Definition,
     checked_partitions: Option<usize>,
+    without_authorizer: bool,
 }
 
 impl Change {
@@ -81,6 +82,7 @@ impl Change {
             validate_only: request.validate_only,
             definition,
             checked_partitions: usize::try_from(request.checked_partitions).ok(),
+            without_authorizer: request.without_authorizer,
         })
     }
 
@@ -117,6 +119,21 @@ impl Change {
             }
             Action::Delete | Action::Pause | Action::Resume | Action::Promote | Action::Failover => Ok(None),
         }
+    }
+
+    /// For a cluster without an authorizer: rejects a change after which the mirror begins to forward with credentials,
+    /// unless the request allows that. A mirror that already does so can still be altered, for example to rotate its password.
+    pub(super) fn check_lent_credentials(&self, image: &Image, changed: &Mirror) -> Result<(), MirrorError> {
+        let lends_already = image.mirrors.get(&self.name).is_some_and(Mirror::forwards_with_credentials);
+        if !changed.forwards_with_credentials() || lends_already || self.without_authorizer {
+            return Ok(());
+        }
+        Err(MirrorError::Invalid(
+            "this cluster has no authorizer, so forwarding would let each of its clients write to the source as the mirror's \
+             principal: set authorizer.class.name on all nodes and run `jackdaw mirror copy-acls`, or pass \
+             --without-authorizer"
+                .to_owned(),
+        ))
     }
 
     pub(super) fn decide(

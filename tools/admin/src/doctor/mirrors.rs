@@ -1,4 +1,4 @@
-//! The check for mirrors that have failed, lag, or leave something out.
+//! The check for mirrors that have failed, lag, leave something out, or lend their credentials.
 
 use jackdaw_client::{escape, human, pattern};
 use jackdaw_protocol::mirror_state::MirrorState;
@@ -17,6 +17,7 @@ pub(super) fn findings(facts: &Facts) -> Vec<Finding> {
         findings.extend(
             [failed(mirror), source_moved(mirror), split(mirror), lost(mirror), paused(mirror)].into_iter().flatten(),
         );
+        findings.extend(lends_credentials(mirror));
         // An unreachable source explains the lag and the old offsets.
         match unreachable(mirror) {
             Some(finding) => findings.push(finding),
@@ -98,6 +99,23 @@ fn paused(mirror: &Mirror) -> Option<Finding> {
         .with_consequence("A failover loses the records since the pause, and the source's retention may delete them.")
         .with_fix("Resume the mirror.")
         .with_command(format!("jackdaw mirror resume {}", escape::last_argument(&mirror.name)));
+    Some(finding)
+}
+
+fn lends_credentials(mirror: &Mirror) -> Option<Finding> {
+    // A paused mirror forwards again when it is resumed, but a stopped one never does.
+    let is_stopped = mirror.is(MirrorState::Stopped) && mirror.topics.iter().all(|it| it.is(MirrorState::Stopped));
+    let broker = mirror.lending_brokers.first().filter(|_| !is_stopped)?;
+    let finding =
+        finding(mirror, Severity::Critical, "mirror-lends-credentials", "lends its credentials to every client")
+            .with_evidence(format!("it forwards writes, and broker {broker} has no authorizer"))
+            .with_consequence(
+                "Every client of this cluster can write and commit at the source as the mirror's principal.",
+            )
+            .with_fix(
+                "Set authorizer.class.name on all nodes and run `jackdaw mirror copy-acls`, or end the forwarding with \
+             `jackdaw mirror alter --no-forward`.",
+            );
     Some(finding)
 }
 

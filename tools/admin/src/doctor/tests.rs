@@ -264,6 +264,7 @@ fn each_fault_has_one_finding_whose_command_parses() {
         ("lag-beyond-retention", |facts| facts.groups[0].offsets[0].current_offset = Some(5)),
         ("mirror-failed", |facts| mirror(facts).topics[0].state = "failed".to_owned()),
         ("mirror-paused", |facts| mirror(facts).topics[0].state = "paused".to_owned()),
+        ("mirror-lends-credentials", |facts| mirror(facts).lending_brokers = [1].into()),
         ("mirror-lagging", |facts| mirror(facts).topics[0].progress.lag_seconds = Some(600.0)),
         ("mirror-lost-records", |facts| mirror(facts).topics[0].partitions[0].lost_offsets = 5),
         ("mirror-offsets-stale", |facts| mirror(facts).offsets_error = Some("denied".to_owned())),

@@ -54,6 +54,8 @@ pub struct Settings {
     pub throttle: Option<i64>,
     pub failback: bool,
     pub forward: Option<bool>,
+    /// Allows forwarding with credentials in a cluster without an authorizer.
+    pub without_authorizer: bool,
 }
 
 /// The use of the source that a promotion accepts.
@@ -150,6 +152,7 @@ pub async fn send(client: &Client, change: &Change<'_>, validate_only: bool) -> 
         .with_throttle_bytes_per_second(settings.throttle.unwrap_or(-1))
         .with_failback(settings.failback)
         .with_forward(settings.forward.map_or(-1, i8::from))
+        .with_without_authorizer(settings.without_authorizer)
         .with_quiet_ms(change.conditions.quiet_ms)
         .with_left_groups(change.conditions.left_groups.iter().map(|it| text(it)).collect());
     let response = client.controller().await?.send_within(&request, TIMEOUT).await?;
