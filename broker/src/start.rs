@@ -378,6 +378,12 @@ impl Broker {
         self.tls.restore(&config, |listener| listener == dialled || self.serving(listener) == Serving::Controller)
     }
 
+    /// Fails if this node would allow all requests, although the metadata that it knows requires an authorizer.
+    fn check_authorizer(&self) -> Result<(), Refused> {
+        let has_acls = !self.topics.quorum().catalog().image().access.acls.is_empty();
+        authorization::check_required(&self.config(), has_acls).map_err(|reason| Refused { reason })
+    }
+
     fn set_metadata_state(&self, state: MetadataState) {
         self.authentication.set_metadata_state(state);
         if let Some(authorizer) = &self.authorizer {
@@ -445,6 +451,9 @@ impl Running {
         tasks.push(spawn::task(async move { failing.lifecycle.give_up(failing.supervisor.fatal_failure().await) }));
         monitor.enter(Phase::Starting("catching up with the active controller"));
         spawn::in_place(|| broker.secure_controller_listeners())?;
+        // A node without its authorizer must not serve the controller listeners either. The check is repeated with the current
+        // metadata, before clients are served.
+        broker.check_authorizer()?;
         tasks.extend(broker.join(controllers));
         if !broker.cluster.is_alone() {
             let config = broker.config.load_full();
@@ -484,7 +493,7 @@ impl Running {
         // Only now has the quorum of a restored node taken over its metadata.
         broker.tiering.decide(is_drill(broker.topics.quorum().catalog().image()));
         let replaces_logs = broker.topics.has_withheld_replicas() || broker.topics.awaits_copy_ids();
-        authorization::check_required(&broker.config()).map_err(|reason| Refused { reason })?;
+        broker.check_authorizer()?;
         broker.set_metadata_state(MetadataState::Current);
         spawn::in_place(|| broker.tls.restore(&broker.config(), |_| true))?;
         tasks.extend(background::start(&broker));

@@ -9,7 +9,7 @@ use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::messages::MetadataRequest;
 use jackdaw_test_support::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_test_support::requests::{self, topic};
-use jackdaw_test_support::{Broker, Client, Options};
+use jackdaw_test_support::{Broker, Client, ClusterOptions, Options, commands};
 use tempfile::TempDir;
 
 use crate::quota::quota;
@@ -182,4 +182,88 @@ fn rules_are_refused_where_nobody_would_judge_by_them() {
     let broker = Broker::start();
     let (succeeded, printed) = acl(&broker, "add --allow-principal User:alice --topic orders");
     assert!(!succeeded && printed.contains("SECURITY_DISABLED"), "{printed}");
+}
+
+#[test]
+fn a_cluster_with_acls_starts_without_an_authorizer_only_if_a_setting_allows_it() {
+    let data = TempDir::new().unwrap();
+    let secured = || judging(data.path(), &[("super.users", "User:ANONYMOUS")]);
+    let open = || Options::new().data_dir(data.path());
+    let mut broker = secured().start();
+    done(&broker, "add --allow-principal User:alice --operation read --topic orders");
+    assert!(broker.stop().success());
+
+    let error = String::from_utf8(open().set("authoriser.class.name", STANDARD).refused().stderr).unwrap();
+    assert!(error.contains("the cluster has ACLs") && error.contains("authorizer.required=false"), "{error}");
+    broker.start_again_with(open().set("authorizer.required", false));
+    requests::create_topic(&mut broker.client(), "orders", 1);
+    assert!(broker.stop().success());
+
+    broker.start_again_with(secured());
+    done(&broker, "remove --yes --topic orders");
+    assert!(broker.stop().success());
+    broker.start_again_with(open());
+    assert_eq!(described(&broker, "orders"), 0);
+}
+
+#[test]
+fn a_new_broker_without_an_authorizer_does_not_join_a_cluster_with_acls() {
+    let nodes = ClusterOptions::nodes(1).and_brokers(1).set_of(1, "authorizer.class.name", STANDARD);
+    let mut cluster = nodes.set_of(1, "super.users", "User:ANONYMOUS").prepare();
+    cluster.start_node(1);
+    cluster.jackdaw(&["acl", "add", "--allow-principal", "User:alice", "--operation", "read", "--topic", "orders"]);
+    let error = cluster.refused(2);
+    assert!(error.contains("the cluster has ACLs"), "{error}");
+}
+
+#[test]
+fn an_acl_for_a_subnet_applies_to_its_addresses_and_to_no_others() {
+    let data = TempDir::new().unwrap();
+    let mut broker = judging(data.path(), &[("allow.everyone.if.no.acl.found", "true")]).start();
+    requests::create_topic(&mut broker.client(), "orders", 1);
+    for (entry, expected) in [
+        ("--allow-principal User:* --allow-host 10.0.0.0/8", TOPIC_AUTHORIZATION_FAILED),
+        ("--allow-principal User:* --allow-host 127.0.0.0/8", 0),
+        ("--deny-principal User:* --deny-host 127.0.0.128/25 --deny-host ::/0", 0),
+        ("--deny-principal User:* --deny-host 127.0.0.0/25", TOPIC_AUTHORIZATION_FAILED),
+    ] {
+        done(&broker, &format!("add {entry} --topic orders"));
+        assert_eq!(described(&broker, "orders"), expected, "{entry}");
+    }
+    assert!(broker.stop().success());
+    broker.start_again();
+    assert_eq!(described(&broker, "orders"), TOPIC_AUTHORIZATION_FAILED);
+    done(&broker, "remove --yes --deny-principal User:* --deny-host 127.0.0.0/25 --topic orders");
+    assert_eq!(described(&broker, "orders"), 0);
+}
+
+#[test]
+fn subnets_are_declared_and_copied_but_a_malformed_one_is_rejected() {
+    let start = || Options::new().set("authorizer.class.name", STANDARD).set("super.users", "User:ANONYMOUS").start();
+    let source = start();
+    let jackdaw = |broker: &Broker, words: &str, input: &str| {
+        commands::run(Command::new(binary()).args(words.split(' ')).args(["-b", &broker.address().to_string()]), input)
+    };
+    let user = |host: &str| {
+        format!(
+            "{{apiVersion: kafka.strimzi.io/v1, kind: KafkaUser, metadata: {{name: shop}}, spec: {{authorization: {{type: simple, \
+             acls: [{{resource: {{type: topic, name: t}}, operations: [Read], type: deny, host: '{host}'}}]}}}}}}"
+        )
+    };
+    let malformed = "is not a subnet in CIDR notation";
+    assert!(jackdaw(&source, "apply -", &user("10.0.0.0/33")).err.contains(malformed));
+    let denial = "--deny-principal User:shop --deny-host 10.0.0.0/33 --topic t";
+    assert!(acl(&source, &format!("add {denial}")).1.contains(malformed));
+    // Kafka's tool sends the host unchecked.
+    let mut kafka_acls = Command::new(binary());
+    kafka_acls.args(["kafka-acls", "--bootstrap-server", &source.address().to_string(), "--add"]);
+    commands::run(kafka_acls.args(denial.split(' ')), "").expect(1);
+    assert!(!done(&source, "list").contains("10.0.0.0"));
+
+    assert_eq!(jackdaw(&source, "apply -", &user("10.0.0.0/8")).expect(0).err, "");
+    requests::create_topic(&mut source.client(), "t", 1);
+    let target = start();
+    jackdaw(&target, &format!("mirror create old --from {} --topics t", source.address()), "").expect(0);
+    jackdaw(&target, "mirror copy-acls old --yes", "").expect(0);
+    assert!(done(&target, "list").contains("10.0.0.0/8"));
 }

@@ -6,7 +6,7 @@ use super::broker::Config;
 use super::error::ConfigError;
 use super::values::Values;
 
-/// The setting with which a node does not start without an authorizer.
+/// The setting that decides whether a node may start without an authorizer. If it is unset, the cluster's ACLs decide.
 pub const REQUIRED: &str = "authorizer.required";
 pub(super) const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: &str = "super.users";
@@ -39,15 +39,21 @@ impl Authorization {
 }
 
 /// Fails if the cluster requires an authorizer, and this node neither has one nor opts out in its static settings.
-pub fn check_required(config: &Config) -> Result<(), String> {
+pub fn check_required(config: &Config, has_acls: bool) -> Result<(), String> {
     let values = &config.values;
     let opts_out = values.fixed.get(REQUIRED).is_some_and(|given| given.value.trim().eq_ignore_ascii_case("false"));
-    if !values.flag(REQUIRED) || opts_out || class(values).is_some() {
+    let is_required = if values.given(REQUIRED).is_some() { values.flag(REQUIRED) } else { has_acls };
+    if !is_required || opts_out || class(values).is_some() {
         return Ok(());
     }
+    let cause = if has_acls {
+        "the cluster has ACLs".to_owned()
+    } else {
+        format!("{REQUIRED} is true, as after the restore of a cluster with an authorizer")
+    };
     Err(format!(
-        "{REQUIRED} is true, as after the restore of a cluster with ACLs, but this node has no authorizer: set \
-         {CLASS}={STANDARD}, or start it with {REQUIRED}=false to allow all requests"
+        "{cause}, but this node has no authorizer: set {CLASS}={STANDARD}, or start it with {REQUIRED}=false to allow \
+         all requests"
     ))
 }
 

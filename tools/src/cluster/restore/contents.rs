@@ -128,7 +128,9 @@ impl Contents {
         if self.checkpoint.image.topic(SHARE_GROUP_STATE).is_some() {
             configs.insert(SHARE_REPLAY_RESTORED.to_owned(), true.to_string());
         }
-        if may_be_open {
+        if may_be_open && !self.checkpoint.image.access.acls.is_empty() {
+            configs.insert(authorization::REQUIRED.to_owned(), false.to_string());
+        } else if may_be_open {
             configs.remove(authorization::REQUIRED);
         } else if self.needs_authorizer {
             configs.insert(authorization::REQUIRED.to_owned(), true.to_string());

@@ -23,12 +23,13 @@ pub(super) const DEFS: &[Def] = &[
     row(
         "authorizer.required",
         Boolean,
-        Some("false"),
+        None,
         Check::Any,
         Low,
         ClusterWide,
-        "Jackdaw only. Whether startup fails without authorizer.class.name. `jackdaw cluster restore` sets it for a \
-         cluster with ACLs. A node whose own configuration has false starts nevertheless.",
+        "Jackdaw only. Whether startup fails without authorizer.class.name. If not set, it fails if the cluster has \
+         ACLs. A node whose own configuration has false always starts, and then allows all requests. `jackdaw cluster \
+         restore` sets it for a cluster that had ACLs or an authorizer.",
     ),
     row(
         "connection.failed.authentication.delay.ms",

@@ -110,7 +110,7 @@ struct Told {
 impl Told {
     fn new(config: Config) -> Told {
         Told {
-            lacks_authorizer: crate::config::authorization::check_required(&config).is_err(),
+            lacks_authorizer: crate::config::authorization::check_required(&config, false).is_err(),
             // The text of all settings says nothing of what is made of it.
             fields: Config { values: Values::default(), ..config },
         }
