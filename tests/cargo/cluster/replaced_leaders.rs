@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use jackdaw_protocol::messages::ResponseError;
 use jackdaw_test_support::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_test_support::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use jackdaw_test_support::messages::{
     DeleteRecordsRequest, EndTxnRequest, FindCoordinatorRequest, GroupId, HeartbeatRequest,
-    OffsetForLeaderEpochRequest, ResponseError, TransactionalId,
+    OffsetForLeaderEpochRequest, TransactionalId,
 };
 use jackdaw_test_support::producer::{self, Protocol, insist};
 use jackdaw_test_support::requests::{fetch_request, produce_request, text, topic};
