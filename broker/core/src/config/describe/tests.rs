@@ -172,7 +172,7 @@ fn differences(kafka: &str, entries: &[Entry]) -> Vec<String> {
 #[test]
 fn every_broker_setting_is_known_with_kafkas_value_and_synonyms_but_for_deliberate_differences() {
     let expected: Vec<_> = DELIBERATE.iter().map(|(name, _)| (*name).to_owned()).collect();
-    assert_eq!(differences(KAFKA_BROKER, &broker(&node(), 0)), expected);
+    assert_eq!(differences(KAFKA_BROKER, &broker(&node(), ClusterState::default())), expected);
 }
 
 #[test]
