@@ -157,6 +157,21 @@ fn abandoned_groups_are_evicted_for_new_ones_without_waiting_for_a_check() {
 }
 
 #[test]
+fn abandoned_groups_are_evicted_for_a_large_group_that_nears_its_share() {
+    let (broker, mut client) = start(options().set("group.state.max.bytes", 1 << 20));
+    requests::add_partitions(&mut client, TOPIC, 50);
+    (0..190).for_each(|number| abandon(&mut client, &format!("abandoned-{number}"), 1));
+    // The group grows to a quarter of the budget, and must be able to take that much again.
+    for index in 0..50 {
+        let mut request = commit_request("large", 0, Duration::from_secs(3600));
+        request.topics[0].partitions[0].partition_index = index;
+        request.topics[0].partitions[0].committed_metadata = Some(text(&"m".repeat(4000)));
+        broker.wait_for("the commit", || client.call(4, &request).topics[0].partitions[0].error_code == 0);
+    }
+    assert_eq!(committed(&mut client, "abandoned-189"), [1]);
+}
+
+#[test]
 fn a_held_group_is_evicted_when_nothing_else_can_be() {
     let (broker, mut client) = start(checking_often().set("group.state.max.bytes", 1 << 20));
     abandon(&mut client, "held", 1);
@@ -176,8 +191,12 @@ fn a_held_group_is_evicted_when_nothing_else_can_be() {
 fn abandoned_groups_are_evicted_near_the_limit_of_groups_in_one_partition() {
     let (broker, mut client) = start(options());
     // Eviction begins at three quarters of 20,000 groups.
-    for number in 0..15_000 {
-        abandon(&mut client, &format!("abandoned-{number:05}"), 1);
+    for hundred in 0..150 {
+        let request = |number| commit_request(&format!("abandoned-{hundred:03}{number:02}"), 1, Duration::ZERO);
+        let in_flight: Vec<i32> = (0..100).map(|number| client.send(4, &request(number))).collect();
+        for correlation_id in in_flight {
+            assert_eq!(client.recv::<OffsetCommitRequest>(4, correlation_id).topics[0].partitions[0].error_code, 0);
+        }
     }
     broker.wait_for_log(EVICTED);
     assert!(committed(&mut client, "abandoned-00000").is_empty());
