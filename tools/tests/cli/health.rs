@@ -39,7 +39,7 @@ fn the_commands_of_doctor_fix_the_lag_that_it_finds() {
     assert!(cli.ok(&["cluster", "health"]).starts_with("healthy: 1 nodes"));
 
     cli.ok(&["group", "reset", group, "--offset", "1", "--yes"]);
-    assert_eq!(cli.ok(&["doctor"]), "no findings; 32 of 32 checks passed\n", "the records have just arrived");
+    assert_eq!(cli.ok(&["doctor"]), "no findings; 33 of 33 checks passed\n", "the records have just arrived");
     cli.ok(&["topic", "alter", "orders", "-c", "retention.arrival.time.enable=false"]);
     apply_fix(&cli, "lag-near-retention", "");
     cli.ok(&["topic", "trim", "orders", "--offset", "3", "--yes"]);

@@ -79,6 +79,23 @@ fn records_at_the_delivery_limit_are_reported_until_the_doctors_reset_delivers_t
 }
 
 #[test]
+fn the_doctors_reset_skips_no_unfinished_record_before_the_dropped_ones() {
+    let mut queue = queue(&[]);
+    let name = queue.name.clone();
+    requests::coordinator(&mut queue.admin, &name);
+    assert_eq!(queue.admin.call(0, &share_group::alter_offsets(&name, &name, &[0])).error_code, 0);
+    queue.produce(3);
+    let mut consumer = queue.consumer();
+    assert_eq!(consumer.fetch(500), [(0, 2, 1)]);
+    assert_eq!(consumer.acknowledge(0, 0, &[ACCEPT]), 0);
+    assert_eq!(consumer.acknowledge_and_fetch(2, 2, &[RELEASE]), [(2, 2, 2)]);
+    assert_eq!(consumer.acknowledge(2, 2, &[RELEASE]), 0);
+    queue.broker.wait_for_log(WARNING);
+    let expected = format!("jackdaw group reset --offset 1 --partition 0 -- {name} {name}");
+    assert_eq!(queue.finding().unwrap()["command"], expected);
+}
+
+#[test]
 fn records_with_dead_letters_are_counted_and_not_reported() {
     let mut queue = queue(&[("errors.deadletterqueue.topic.name", "dlq.jobs")]);
     requests::create_topic_with(&mut queue.admin, "dlq.jobs", 1, &[("errors.deadletterqueue.group.enable", "true")]);

@@ -18,38 +18,50 @@ pub(super) fn dropped_records(facts: &Facts) -> Vec<Finding> {
     for dropped in reports().flat_map(|report| &report.partitions) {
         by_group_and_topic.entry((&dropped.group, &dropped.topic)).or_default().push(dropped);
     }
-    let named = by_group_and_topic.into_iter().map(|((group, topic), partitions)| in_topic(group, topic, &partitions));
+    let named =
+        by_group_and_topic.into_iter().map(|((group, topic), partitions)| in_topic(facts, group, topic, &partitions));
     let others = reports().map(|report| report.other_records).fold(0, u64::saturating_add);
     named.chain((others > 0).then(|| unnamed(others))).collect()
 }
 
 /// A partition whose leader has changed can be listed once for each leader.
-fn in_topic(group: &str, topic: &str, partitions: &[&DroppedInPartition]) -> Finding {
+fn in_topic(facts: &Facts, group: &str, topic: &str, partitions: &[&DroppedInPartition]) -> Finding {
     let records = partitions.iter().map(|dropped| dropped.records).fold(0, u64::saturating_add);
     let mut first_offsets = BTreeMap::new();
     for dropped in partitions {
         let first = first_offsets.entry(dropped.partition).or_insert(dropped.first_offset);
         *first = dropped.first_offset.min(*first);
     }
-    let places = first_offsets.iter().map(|(partition, offset)| format!("offset {offset} of partition {partition}"));
-    let command = first_offsets.first_key_value().filter(|_| group.len() <= escape::MAX_REPEATED_BYTES).map(
-        |(partition, offset)| {
-            let names = format!("{} {}", escape::shell_word(group), escape::shell_word(topic));
-            format!("jackdaw group reset --offset {offset} --partition {partition} -- {names}")
-        },
-    );
+    let place = |(&partition, &first): (&i32, &i64)| match reset_offset(facts, group, topic, partition, first) {
+        Some(offset) => format!("partition {partition} from offset {first} (reset it to {offset})"),
+        None => format!("partition {partition} from offset {first}"),
+    };
+    let places = first_offsets.iter().map(place);
+    let command = first_offsets.iter().find_map(|(&partition, &first)| {
+        let offset = reset_offset(facts, group, topic, partition, first)?;
+        let names = format!("{} {}", escape::shell_word(group), escape::shell_word(topic));
+        Some(format!("jackdaw group reset --offset {offset} --partition {partition} -- {names}"))
+    });
     let summary = format!("share group {} has dropped {records} records of {topic}", escape::abbreviate(group));
     Finding::new(Severity::Warning, KIND, summary)
         .with_evidence(format!(
-            "they reached share.delivery.count.limit without a dead-letter topic, beginning at {}",
+            "they reached share.delivery.count.limit without a dead-letter topic, in {}",
             Vec::from_iter(places).join(", ")
         ))
         .with_consequence(CONSEQUENCE)
         .with_fix(
-            "Fix the cause, stop the members, and reset each of these partitions to its offset. That also repeats the \
+            "Fix the cause, stop the members, and reset each of these partitions. That also repeats the \
              later records. To keep such records in future, set errors.deadletterqueue.topic.name on the group.",
         )
-        .with_optional_command(command)
+        .with_optional_command(command.filter(|_| group.len() <= escape::MAX_REPEATED_BYTES))
+}
+
+/// The offset that delivers the dropped records again, and skips no earlier record that is still unfinished. `None` if the
+/// group's start offset is unknown.
+fn reset_offset(facts: &Facts, group: &str, topic: &str, partition: i32, first_dropped: i64) -> Option<i64> {
+    let group = facts.groups.iter().find(|it| it.group.group == group)?;
+    let position = group.offsets.iter().find(|it| &*it.topic == topic && it.partition == partition)?;
+    Some(position.current_offset?.min(first_dropped).max(position.log_start_offset.unwrap_or(0)))
 }
 
 fn unnamed(records: u64) -> Finding {
