@@ -75,7 +75,7 @@ fn a_share_group_keeps_its_members_and_its_state_through_failovers() {
     }
     let joined = call(&cluster, 1, &heartbeat(GROUP, "a", 0, &[TOPIC]), |response| assigned(response) == 6);
 
-    let expected = [(11, 9), (12, 8), (13, 7), (14, 6), (15, 5), (-1, -1)];
+    let expected = [(11, 9), (12, 8), (13, 7), (14, 6), (15, 5), (0, 20)];
     for _ in 0..2 {
         let failed = cluster.wait_for("the group coordinator", coordinator);
         cluster.kill(failed);
