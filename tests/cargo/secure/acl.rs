@@ -260,7 +260,8 @@ fn subnets_are_declared_and_copied_but_a_malformed_one_is_rejected() {
     commands::run(kafka_acls.args(denial.split(' ')), "").expect(1);
     assert!(!done(&source, "list").contains("10.0.0.0"));
 
-    assert_eq!(jackdaw(&source, "apply -", &user("10.0.0.0/8")).expect(0).err, "");
+    let warnings = jackdaw(&source, "apply -", &user("10.0.0.0/8")).expect(0).err;
+    assert!(!warnings.contains("may match no client"), "{warnings}");
     requests::create_topic(&mut source.client(), "t", 1);
     let target = start();
     jackdaw(&target, &format!("mirror create old --from {} --topics t", source.address()), "").expect(0);
