@@ -43,13 +43,17 @@ fn replicas(cluster: &Cluster, topic: &str) -> usize {
 
 /// Waits until the controller describes the topic's minimum with this value and source.
 fn wait_for_minimum(cluster: &Cluster, topic: &str, value: &str, source: i8) {
+    wait_for_minimum_at(cluster, 1, topic, value, source);
+}
+
+fn wait_for_minimum_at(cluster: &Cluster, broker: i32, topic: &str, value: &str, source: i8) {
     let resource = DescribeConfigsResource::default()
         .with_resource_type(TOPIC)
         .with_resource_name(text(topic))
         .with_configuration_keys(Some(vec![text(MIN_ISR)]));
     let request = DescribeConfigsRequest::default().with_resources(vec![resource]).with_include_synonyms(true);
     cluster.wait_for(&format!("{MIN_ISR}={value} from source {source} in {topic}"), |it| {
-        let config = it.ask(1, 4, &request)?.results.pop()?.configs.pop()?;
+        let config = it.ask(broker, 4, &request)?.results.pop()?.configs.pop()?;
         let values = [config.value.as_deref(), config.synonyms.first()?.value.as_deref()];
         (values == [Some(value); 2] && config.config_source == source).then_some(())
     });
@@ -156,8 +160,8 @@ fn default_minimum_outlasts_apply_a_replacement_of_all_configs_an_override_and_a
     std::fs::write(&file, document).unwrap();
     let file = file.to_str().unwrap();
     cluster.jackdaw(&["apply", file]);
-    wait_for_minimum(&cluster, "orders", "2", DEFAULT);
-    cluster.wait_isr("orders", 0, &[1, 2, 3]);
+    // `apply` may read from any broker.
+    (1..=3).for_each(|id| wait_for_minimum_at(&cluster, id, "orders", "2", DEFAULT));
     cluster.jackdaw(&["apply", "--check", file]);
     assert!(!cluster.jackdaw(&["apply", file]).contains(MIN_ISR));
     assert!(!run(&cluster, "export").contains(MIN_ISR));
@@ -169,7 +173,7 @@ fn default_minimum_outlasts_apply_a_replacement_of_all_configs_an_override_and_a
     wait_for_minimum(&cluster, "orders", "2", DEFAULT);
 
     run(&cluster, "config set --topic orders min.insync.replicas=1");
-    wait_for_minimum(&cluster, "orders", "1", OF_TOPIC);
+    (1..=3).for_each(|id| wait_for_minimum_at(&cluster, id, "orders", "1", OF_TOPIC));
     assert!(cluster.jackdaw(&["apply", file]).contains("min.insync.replicas from 1 to the default"));
     wait_for_minimum(&cluster, "orders", "2", DEFAULT);
 
