@@ -15,7 +15,7 @@ fn a_topic_without_settings_has_kafkas_defaults() {
     assert_eq!(topic.flush_ms, i64::MAX);
     assert_eq!(topic.max_message_bytes, 1_048_588);
     assert!(topic.delete && !topic.compact && !topic.write_caching);
-    assert_eq!(topic.log(), LogConfig::default());
+    assert_eq!(topic.log(), LogConfig { retention_from_arrival: true, ..LogConfig::default() });
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_topic_without_a_setting_of_its_own_goes_by_that_of_the_broker() {
 
 #[test]
 fn a_log_is_told_what_its_topic_says_of_it() {
-    let usual = LogConfig::default;
+    let usual = || LogConfig { retention_from_arrival: true, ..LogConfig::default() };
     for (name, value, told) in [
         ("cleanup.policy", "compact", LogConfig { compact: true, delete: false, ..usual() }),
         ("delete.retention.ms", "7", LogConfig { delete_retention_ms: 7, ..usual() }),
@@ -86,6 +86,7 @@ fn a_log_is_told_what_its_topic_says_of_it() {
         ("min.cleanable.dirty.ratio", "0.25", LogConfig { min_cleanable_dirty_ratio: 0.25, ..usual() }),
         ("min.compaction.lag.ms", "7", LogConfig { min_compaction_lag_ms: 7, ..usual() }),
         ("preallocate", "true", LogConfig { preallocate: true, ..usual() }),
+        ("retention.arrival.time.enable", "false", LogConfig::default()),
         ("retention.bytes", "7", LogConfig { retention_bytes: 7, ..usual() }),
         ("retention.ms", "7", LogConfig { retention_ms: 7, ..usual() }),
         ("segment.bytes", "2000000", LogConfig { segment_bytes: 2_000_000, ..usual() }),
