@@ -14,7 +14,7 @@ use jackdaw_test_support::messages::{DeleteRecordsRequest, IncrementalAlterConfi
 use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::{Broker, Client, Options};
 
-use crate::left::{Left, look};
+use crate::left::{Left, look, look_without};
 
 /// Longer than anything here takes on a busy machine; nothing waits that long that is going to happen.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -250,8 +250,13 @@ impl Both {
     }
 
     /// Compares everything that a client sees, and returns it.
+    ///
+    /// One difference is intended: Jackdaw always keeps the header of the last batch that it has compacted, whereas Kafka keeps
+    /// it only at the high watermark (KAFKA-20452).
     pub(crate) fn same(&mut self) -> Left {
-        let [kafka, ours] = self.sides().map(|side| look(&mut side.client, &side.topic));
+        let kafka = look(&mut self.kafka.client, &self.kafka.topic);
+        let only_ours = self.ours.cleaned_to().filter(|end| !kafka.batch_ends.contains(end));
+        let ours = look_without(&mut self.ours.client, &self.ours.topic, only_ours);
         assert_same(&self.kafka.topic, &kafka, &ours, self.with_epochs);
         kafka
     }

@@ -263,7 +263,7 @@ fn a_life_here(broker: &mut Broker) {
 }
 
 #[test]
-fn a_log_directory_of_kafka_4_3_is_taken_over_lived_in_and_given_back() {
+fn a_log_directory_of_the_current_kafka_is_taken_over_lived_in_and_given_back() {
     let scratch = tempfile::tempdir().unwrap();
     let data_dir = scratch.path().join("data");
     let kafka = Kafka::start(CURRENT, &[]);

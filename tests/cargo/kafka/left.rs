@@ -35,6 +35,8 @@ pub(crate) struct Left {
     pub(crate) horizons: Vec<i64>,
     /// What was asked about time, and the answers.
     pub(crate) times: Vec<Asked>,
+    /// The offset after each batch.
+    pub(crate) batch_ends: Vec<i64>,
     /// Offset and timestamp of every record, control records too.
     every: Vec<(i64, i64)>,
     /// Whether the broker's clock stamped the records: no two brokers stamp alike.
@@ -161,6 +163,7 @@ pub(crate) fn list_offset(client: &mut Client, name: &str, time: i64, read_commi
 fn describe(batches: &[Batch], left: &mut Left) {
     for batch in batches {
         let header = batch.header();
+        left.batch_ends.push(header.last_offset() + 1);
         let stamped = header.is_log_append_time();
         let horizon = header.has_delete_horizon();
         if horizon {
@@ -203,13 +206,25 @@ fn describe(batches: &[Batch], left: &mut Left) {
 
 /// Asks for everything: bounds, batches and records, what each single offset leads to, and what each point in time does.
 pub(crate) fn look(client: &mut Client, name: &str) -> Left {
-    look_for(client, name, &[-1, -2, LARGEST])
+    look_without(client, name, None)
+}
+
+/// Like [`look`], but as if the log had no empty batch that ends before the offset `hidden_end`.
+pub(crate) fn look_without(client: &mut Client, name: &str, hidden_end: Option<i64>) -> Left {
+    read(client, name, &[-1, -2, LARGEST], hidden_end)
 }
 
 /// The same of a broker that is asked for these special times only.
 pub(crate) fn look_for(client: &mut Client, name: &str, special: &[i64]) -> Left {
+    read(client, name, special, None)
+}
+
+fn read(client: &mut Client, name: &str, special: &[i64], hidden_end: Option<i64>) -> Left {
+    let is_hidden =
+        |batch: &Batch| batch.header().record_count() == 0 && Some(batch.header().last_offset() + 1) == hidden_end;
     let log_start = requests::list_offset(client, name, 0, -2);
-    let batches = all_batches(client, name, log_start);
+    let mut batches = all_batches(client, name, log_start);
+    batches.retain(|batch| !is_hidden(batch));
     let (first, committed) = (fetch(client, name, log_start, false), fetch(client, name, log_start, true));
     let aborted = all_aborted(client, name, log_start, first.bounds.1);
     let end = first.bounds.1;
@@ -219,7 +234,11 @@ pub(crate) fn look_for(client: &mut Client, name: &str, special: &[i64]) -> Left
     left.lines.push(format!("aborted transactions (producer, first offset): {aborted:?}"));
     describe(&batches, &mut left);
     for offset in log_start..end {
-        let base = fetch(client, name, offset, false).batches.first().map(|batch| batch.header().base_offset());
+        let mut fetched = fetch(client, name, offset, false).batches;
+        if let Some(hidden) = fetched.first().filter(|batch| is_hidden(batch)) {
+            fetched = fetch(client, name, hidden.header().last_offset() + 1, false).batches;
+        }
+        let base = fetched.first().map(|batch| batch.header().base_offset());
         left.lines.push(format!("a fetch from {offset} begins with the batch at {base:?}"));
     }
     left.stamped = batches.iter().any(|batch| batch.header().is_log_append_time());
