@@ -34,7 +34,7 @@ const CLASSES: &str = "\
     TelemetryTooLarge InvalidRegistration TransactionAbortable InvalidRecordState ShareSessionNotFound \
     InvalidShareSessionEpoch FencedStateEpoch InvalidVoterKey DuplicateVoter VoterNotFound InvalidRegularExpression \
     RebootstrapRequired StreamsInvalidTopology StreamsInvalidTopologyEpoch StreamsTopologyFenced \
-    ShareSessionLimitReached";
+    ShareSessionLimitReached GroupDeletionFailed StreamsTopologyDescriptionUpdateFailed ControllerIdNotRegistered";
 
 /// The qualified class name for an error code. As in Kafka, an unknown code is an unknown server error.
 pub(crate) fn class_of_code(code: i16) -> String {
