@@ -53,7 +53,7 @@ def failures_of(file: Path) -> list[Target]:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/suites/kafka/run", description=__doc__)
     add = parser.add_argument
-    add("names", nargs="*", metavar="NAME", help="all, quick, a group or a release of classes.txt, CLASS or CLASS#METHOD")
+    add("names", nargs="*", metavar="NAME", help="all, quick, a group or release of classes.txt, or CLASS[#METHOD]")
     add("--out", type=Path, metavar="DIR", help="the directory for results; if it has some, the run resumes")
     add("--failures-of", type=Path, metavar="FILE", help="select the methods that failed in this results.tsv")
     add("--lanes", type=int, default=4, metavar="N", help="tests that run concurrently in a JVM (4)")
