@@ -202,9 +202,11 @@ def network_policy():
         api.create("NetworkPolicy", {"name": name, "namespace": release.namespace}, "networking.k8s.io/v1", spec=spec)
 
     def has_policy(**values):
-        options = ["--namespace", release.namespace, "--dry-run=server"]
+        options = ["--namespace", release.namespace, "--dry-run=server", "--take-ownership"]
         return "kind: NetworkPolicy" in succeeded(helm("install", "jackdaw", CHART, *options, values=values))
 
+    add_policy("jackdaw", {})
+    check("the release's own policy does not count as another one", has_policy())
     add_policy("database", {"app.kubernetes.io/name": "postgres"})
     check("the policy of another application leaves the default policy in place", has_policy())
     add_policy("deny-all", {})
@@ -602,7 +604,6 @@ def single():
     check_console(release, {"token": token})
     release.apply("upgrade", brokers={"replicas": 2}, controllers={"replicas": 1, "allowSingle": True})
     load.stop()
-    check("an upgrade keeps the default policy", len(release.list("networking.k8s.io/v1", "NetworkPolicy")) == 1)
     check("a single node grows to two brokers", release.status()["brokers"] == 2)
     load.check_records("after scaling")
 
