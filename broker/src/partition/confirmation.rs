@@ -11,43 +11,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::sync::Notify;
-
-use super::acks::{Ack, Acks};
+use super::acks::Acks;
+use super::view::Unconfirmed;
 use super::{NotDurable, Partition, View};
 
 /// How long a response waits for a proof of leadership. Followers provide one within two of their fetches.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A response that waits for a proof of leadership.
-struct Waiting {
-    partition: Arc<Partition>,
-    /// The leader epoch in which the error was found.
-    epoch: i32,
-    /// The monotonic time at which the error was found.
-    since: Duration,
-    ack: Ack,
-}
-
-/// The responses of one broker that wait for a proof of leadership.
-#[derive(Default)]
-pub(super) struct Confirmations {
-    waiting: Mutex<Vec<Waiting>>,
-    added: Notify,
-}
-
 impl View {
     /// Returns when a response has begun to wait for a proof of leadership.
     pub(crate) async fn confirmation_wanted(&self) {
-        self.confirmations.added.notified().await;
+        self.has_unconfirmed.notified().await;
     }
 
     /// Releases each response whose leadership is now proven, lost or overdue. Returns whether any still waits.
     pub(crate) fn settle_confirmations(&self) -> bool {
         // This is read before the roles, which then reflect at least the metadata of that time.
         let confirmed_at = self.confirmed_at();
-        let mut waiting = self.confirmations.waiting.lock();
+        let mut waiting = self.unconfirmed.lock();
         waiting.retain_mut(|waiting| match waiting.result(confirmed_at) {
             Some(result) => {
                 waiting.ack.end(result);
@@ -59,7 +40,7 @@ impl View {
     }
 }
 
-impl Waiting {
+impl Unconfirmed {
     /// Whether this broker has led without interruption from `epoch` until `since` or later; `None` if that is not known yet.
     /// `confirmed_at` is the time of the controller's latest proof.
     fn result(&self, confirmed_at: Duration) -> Option<Result<(), NotDurable>> {
@@ -89,9 +70,8 @@ impl Partition {
             return;
         };
         let since = leading.view.now();
-        let waiting = Waiting { partition: self.clone(), epoch: role.epoch, since, ack: acks.add(number) };
-        let confirmations = &leading.view.confirmations;
-        confirmations.waiting.lock().push(waiting);
-        confirmations.added.notify_one();
+        let waiting = Unconfirmed { partition: self.clone(), epoch: role.epoch, since, ack: acks.add(number) };
+        leading.view.unconfirmed.lock().push(waiting);
+        leading.view.has_unconfirmed.notify_one();
     }
 }

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
-use super::confirmation::Confirmations;
+use super::acks::Ack;
 use super::leader::{Proposal, Stamp};
 use super::throttle::Throttle;
 use crate::diskless::queue::UploadQueue;
@@ -80,6 +80,16 @@ pub(crate) struct IsrRequest {
     pub proposal: Proposal,
 }
 
+/// A response that waits for a proof of leadership: see `confirmation`.
+pub(super) struct Unconfirmed {
+    pub(super) partition: Arc<Partition>,
+    /// The leader epoch in which its error was found.
+    pub(super) epoch: i32,
+    /// The monotonic time at which its error was found.
+    pub(super) since: Duration,
+    pub(super) ack: Ack,
+}
+
 /// The role changes that the replication task has not taken yet, by topic id and partition index.
 type RoleTasks = HashMap<(Uuid, i32), (Arc<Partition>, RoleTask)>;
 
@@ -105,7 +115,8 @@ pub struct View {
     /// When the request for the controller's last confirmation of this broker was sent; zero if there was none.
     confirmed_at: Stamp,
     /// The responses that wait for a proof that this broker still leads.
-    pub(super) confirmations: Confirmations,
+    pub(super) unconfirmed: Mutex<Vec<Unconfirmed>>,
+    pub(super) has_unconfirmed: Notify,
     selects_by_rack: bool,
     brokers: ArcSwap<Brokers>,
     /// For each topic that was undeleted, by topic id: the leader epoch in which that happened.
@@ -158,7 +169,8 @@ impl View {
             client_access: AtomicU8::new(ClientAccess::Open as u8),
             session: Duration::from_millis(config.broker_session_timeout_ms),
             confirmed_at: Stamp::default(),
-            confirmations: Confirmations::default(),
+            unconfirmed: Mutex::default(),
+            has_unconfirmed: Notify::new(),
             selects_by_rack: config.selects_replica_by_rack,
             brokers: ArcSwap::default(),
             undeletions: Mutex::default(),

@@ -414,7 +414,8 @@ async fn a_follower_whose_set_cannot_be_kept_does_not_poll() {
     let request = request(&all_at_start()).with_replica_state(replica);
     test.serve(17, request.clone()).await;
     let next = Request::from_codec(17, request.with_max_wait_ms(LONG_MS));
-    let ControlFlow::Continue((_, progress)) = fetch(&next, Default::default(), &test.context(17)) else {
+    let ControlFlow::Continue((_, Awaited::Records(progress))) = fetch(&next, Default::default(), &test.context(17))
+    else {
         panic!("the fetch does not wait")
     };
     assert!(!progress.is_complete(Wakeup::Pause, 1));
