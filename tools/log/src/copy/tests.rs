@@ -49,6 +49,6 @@ fn a_copy_is_the_same_and_never_replaces_a_file() {
     assert_eq!((told, std::fs::read(&to).unwrap() == bytes), (3_000_000, true));
     assert!(file(&from, &to, |_| {}).is_err());
     let third = dir.path().join("c");
-    by_hand(File::open(&from).unwrap(), File::create(&third).unwrap(), |_| {}).unwrap();
+    by_hand(&File::open(&from).unwrap(), &File::create(&third).unwrap(), |_| {}).unwrap();
     assert_eq!(std::fs::read(&third).unwrap(), bytes);
 }
