@@ -110,6 +110,12 @@ final class Settings {
     noteUnsupported();
     Map<String, String> all = new TreeMap<>(given);
     if (isBroker) all.put("metrics.listener", "127.0.0.1:" + metricsPort());
+    // The tests expect Kafka's defaults where Jackdaw's are safer.
+    all.putIfAbsent("log.retention.arrival.time.enable", "false");
+    all.putIfAbsent("offsets.retention.unread.enable", "false");
+    all.putIfAbsent("group.share.redelivery.backoff.ms", "0");
+    // A broker's own value would override the controller's for the topics that it creates.
+    if (isController) all.putIfAbsent("default.replication.factor", "1");
     // The test has turned off Kafka's storage of share state, and so has not sized its topic.
     if ("".equals(given.get("group.share.persister.class.name"))) {
       for (String setting : List.of("replication.factor", "min.isr", "num.partitions"))
