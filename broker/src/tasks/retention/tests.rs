@@ -17,9 +17,9 @@ const BY_TIMESTAMPS: (&str, &str) = ("log.retention.arrival.time.enable", "false
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_leader_deletes_expired_records_and_reports_what_a_group_loses() {
-    let test = TestBroker::start(&[("offsets.topic.num.partitions", "1"), BY_TIMESTAMPS]).await;
+    let test = TestBroker::start(&[("offsets.topic.num.partitions", "1")]).await;
     for name in ["led", "followed"] {
-        test.create(name, 1, &[("retention.ms", "1000")]);
+        test.create(name, 1, &[("retention.ms", "1000"), ("retention.arrival.time.enable", "false")]);
         test.append(name, &[1, 2]);
         let offsets = OffsetCommitRequestTopic::default()
             .with_name(topic(name))
