@@ -6,7 +6,9 @@ import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.io.Writer;
+import java.net.HttpURLConnection;
 import java.net.InetSocketAddress;
+import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -143,9 +145,20 @@ public final class Node {
       if (process != null && !runsBroker) stopProcess(true);
       if (process == null) launch(true);
     }
-    await("become an unfenced broker", () -> listsBroker(id));
+    await("become an unfenced broker", () -> isReady() && listsBroker(id));
     setFeatures();
     brokerReady = true;
+  }
+
+  /** Metadata cannot show this, because a broker that knows no unfenced broker lists itself. */
+  private boolean isReady() throws IOException {
+    URI uri = URI.create("http://127.0.0.1:" + settings.metricsPort() + "/readyz");
+    HttpURLConnection connection = (HttpURLConnection) uri.toURL().openConnection();
+    try {
+      return connection.getResponseCode() == HttpURLConnection.HTTP_OK;
+    } finally {
+      connection.disconnect();
+    }
   }
 
   private boolean listsBroker(int broker) {
