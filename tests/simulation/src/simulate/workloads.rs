@@ -100,7 +100,7 @@ async fn producer_id(client: &Client) -> Result<i64, ClientError> {
 
 async fn fetch(client: &Client, name: &str, index: i32, offset: i64) -> Result<Vec<Batch>, ClientError> {
     let topic = client.topic(name).await?;
-    fetch_from(&client.broker(topic.leader(index)?).await?, &topic, index, offset).await
+    fetch_from(&*client.broker(topic.leader(index)?).await?, &topic, index, offset).await
 }
 
 async fn fetch_from(leader: &Connection, topic: &Topic, index: i32, offset: i64) -> Result<Vec<Batch>, ClientError> {
@@ -120,7 +120,7 @@ async fn produce(
     topic: &str,
     batches: impl IntoIterator<Item = BatchBuilder>,
 ) -> Result<Vec<PartitionProduceResponse>, ClientError> {
-    produce_to(&client.broker(client.leader(topic, 0).await?).await?, topic, batches).await
+    produce_to(&*client.broker(client.leader(topic, 0).await?).await?, topic, batches).await
 }
 
 async fn produce_to(

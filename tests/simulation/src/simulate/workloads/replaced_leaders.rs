@@ -62,13 +62,13 @@ pub(super) async fn run(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) ->
 impl Clients {
     async fn produce(&self, client: &Client, broker: i32) -> Result<(), ClientError> {
         let batch = BatchBuilder::new(Codec::None).producer(self.producer_id, 0, self.next);
-        let responses = produce_to(&client.broker(broker).await?, TOPIC, [batch]).await?;
+        let responses = produce_to(&*client.broker(broker).await?, TOPIC, [batch]).await?;
         ClientError::check("produce", responses[0].error_code, None)
     }
 
     async fn fetch(&self, client: &Client, broker: i32) -> Result<(), ClientError> {
         let topic = client.topic(TOPIC).await?;
-        fetch_from(&client.broker(broker).await?, &topic, 0, self.next.into()).await.map(drop)
+        fetch_from(&*client.broker(broker).await?, &topic, 0, self.next.into()).await.map(drop)
     }
 
     /// Sends the next requests of both clients to `broker`, and returns the first final error.
