@@ -38,7 +38,10 @@ fn the_records_of_a_mistyped_retention_leave_the_log_and_can_be_printed() {
     mistype(&broker, "probe");
     requests::delete_records(&mut broker.client(), "probe", 0, 30);
     broker.wait_for("the probe's erasure", || segments::discarded_entries(broker.data_dir(), "probe").is_empty());
-    assert_eq!(set_aside(&broker, "orders"), Vec::from_iter(0..40), "{DATA_LOSS}");
+    // If the kill came before the last segment's file was removed, the restarted broker has set that segment aside again.
+    let mut offsets = set_aside(&broker, "orders");
+    offsets.dedup();
+    assert_eq!(offsets, Vec::from_iter(0..40), "{DATA_LOSS}");
     assert!(!broker.said().contains("discarded committed records"), "{}", broker.said());
 }
 
