@@ -136,7 +136,7 @@ fn a_setting_is_shown_with_its_value_source_and_meaning() {
     assert!(shown.contains("value    604800000 (7d)\nsource   topic\nmeaning  "), "{shown}");
     let settings = cli.json(&["config", "get", "retention.*", "max.message.bytes", "--topic", "set"]);
     let keys: Vec<&str> = settings.as_array().unwrap().iter().map(|it| it["key"].as_str().unwrap()).collect();
-    assert!(keys.starts_with(&["max.message.bytes", "retention.bytes"]), "{keys:?}");
+    assert!(keys.starts_with(&["max.message.bytes", "retention.arrival.time.enable", "retention.bytes"]), "{keys:?}");
     assert_eq!(settings[0]["source"], "DEFAULT_CONFIG");
     assert!(settings[0]["meaning"].as_str().is_some_and(|text| !text.is_empty()));
     assert!(cli.ok(&["config", "get"]).lines().any(|line| line.starts_with("log.retention.hours ")));
