@@ -105,6 +105,8 @@ async fn a_broker_that_applies_no_metadata_is_fenced_and_serves_no_client_until_
 
     drop(resume);
     until("the broker is unfenced", || !is_fenced()).await;
+    until("the broker admits clients", || topics.view().client_access() != crate::partition::ClientAccess::Closed)
+        .await;
     assert!(is_served().await);
 }
 
