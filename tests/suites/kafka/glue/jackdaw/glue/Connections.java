@@ -6,11 +6,13 @@ import java.util.List;
 import java.util.Map;
 import kafka.network.ConnectionQuotas;
 import kafka.network.SocketServer;
+import kafka.server.KafkaConfig;
 import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.quota.ClientQuotaFilterComponent;
 import org.apache.kafka.common.requests.DescribeClientQuotasRequest;
 import org.apache.kafka.common.requests.DescribeClientQuotasResponse;
+import scala.Option;
 
 /** A node's listeners, connections and connection quotas. */
 public final class Connections extends View {
@@ -29,8 +31,25 @@ public final class Connections extends View {
             a ->
                 stub(ConnectionQuotas.class)
                     .on("connectionRateForIp", b -> connectionRate((InetAddress) b[0]))
+                    .on("maxConnectionsPerIpForIp", b -> maxConnections((InetAddress) b[0]))
+                    .on("maxConnectionsPerIpOverrideForIp", b -> override((InetAddress) b[0]))
                     .build())
         .build();
+  }
+
+  /** The node's settings, with its dynamic ones. */
+  private KafkaConfig currentConfig() {
+    Map<String, Object> settings = new HashMap<>(node.shared.brokerConfig().originals());
+    settings.putAll(node.replicas.dynamicConfigs());
+    return new KafkaConfig(settings, false);
+  }
+
+  private Object maxConnections(InetAddress address) {
+    return override(address).getOrElse(() -> currentConfig().maxConnectionsPerIp());
+  }
+
+  private Option<Object> override(InetAddress address) {
+    return Option.apply(currentConfig().maxConnectionsPerIpOverrides().get(address.getHostName()));
   }
 
   private int connectionRate(InetAddress address) {
