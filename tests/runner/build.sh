@@ -68,6 +68,6 @@ prepare() { # ROW...: installs and compiles what these rows of tiers.txt need, a
   if is_one_of release "${needs[@]}"; then build_release & pids+=($!); fi
   if is_one_of debug "${needs[@]}"; then build_broker || give_up; fi
   build_tests "${programs[@]}" || give_up
-  if is_one_of clippy "${needs[@]}"; then lint; fi
+  if is_one_of clippy "${needs[@]}"; then as_check lint: lint; fi
   for pid in "${pids[@]}"; do wait "$pid" || give_up; done
 }

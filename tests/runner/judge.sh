@@ -10,11 +10,14 @@ source "$(dirname "${BASH_SOURCE[0]}")/loss.sh"
 limit=1500     # seconds that anything may take after its compilers last worked; nothing takes half of it
 test_limit=300 # seconds for each test of a Rust program
 most=3         # so many may fail at first and pass alone, and all has passed
-ran=$scratch/ran # KIND NAME of whatever was started, a line each
+ran=$scratch/ran # KIND NAME [CHECK] of whatever was started, a line each
 : >"$ran"
 mkfifo "$scratch/silence" && exec {silence}<>"$scratch/silence" # to wait on without a process that could be left over
 declare -A mended=() # by name: how many of its pieces passed when they were tried again
 unsteady=()          # a line about each of these
+
+# shellcheck source=records.sh
+source "$(dirname "${BASH_SOURCE[0]}")/records.sh"
 
 say() { printf '\n== %s (%d:%02d)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
 count() { grep -cE "$1" "$2" 2>/dev/null || true; } # PATTERN FILE
@@ -101,11 +104,12 @@ attempt() { # NAME CMD...: output to $logs/NAME.log; exit status, wall seconds a
 }
 
 judge() { # KIND NAME CMD...
-  rm -f "$logs/$2.status"
-  echo "$1 $2" >>"$ran"
+  rm -f "$logs/$2.status" "$scratch/passed-$2"
+  echo "$1 $2 $check" >>"$ran"
   echo "${JACKDAW_BIN:-}" >"$scratch/binary-$2" # for a retry
   rm -rf "$logs/$2".again-* "$logs/$2.first"
-  attempt "${@:2}" && return
+  if attempt "${@:2}"; then touch "$scratch/passed-$2"; return; fi
+  revoke_record
   ! is_loss "$1" "$2" || lost "$2"
 }
 within() { local limit=$1 test_limit=$1; "${@:2}"; } # SECONDS CMD...: with another time limit for what CMD judges
@@ -144,7 +148,7 @@ concurrently() { # COUNT FUNCTION ARGUMENT...: FUNCTION ARGUMENT for each, COUNT
   ((${#pids[@]} == 0)) || wait "${pids[@]}" # and not for the broker, which is a child too
 }
 at_once() { local kind=$2 function=$3; concurrently "$1" judge_one "${@:4}"; } # COUNT KIND FUNCTION NAME...: judges FUNCTION NAME for each
-judge_one() { judge "$kind" "$1" "$function" "$1"; }
+judge_one() { as_check "${part:-}:${1#"$kind"-}" judge "$kind" "$1" "$function" "$1"; } # `run_part` sets $part
 
 failed_tests() { # LOG of a test program: the names of the tests that failed
   awk '
@@ -166,7 +170,7 @@ second_tries() { # each by itself, as nothing else runs any more
   local all line kind name status pieces piece log tries=0
   mapfile -t all <"$ran"
   for line in "${all[@]}"; do
-    read -r kind name <<<"$line"
+    read -r kind name _ <<<"$line"
     read -r status _ <"$logs/$name.status"
     if ((status == 0)) || is_loss "$kind" "$name"; then continue; fi
     mapfile -t pieces < <(pieces "$kind" "$name")
@@ -187,12 +191,22 @@ second_tries() { # each by itself, as nothing else runs any more
   done
 }
 
-summary() { # exits 0 if all passed
+record_retried() { # only other people's clients and suites earn a record on a retry
+  local kind name of
+  ((${#unsteady[@]} <= most)) || return 0
+  while read -r kind name of; do
+    [[ $kind =~ ^(client|login|suite)$ && -n $of && -n ${mended[$name]:-} ]] || continue
+    touch "$scratch/passed-$name"
+    record "$of"
+  done <"$ran"
+}
+
+summary() { # [CMD...]: exits 0 if all passed, and CMD succeeds too
   local all line kind name log status seconds cpu ok later bad again raced=() failed=0 total_ok=0 total_later=0 total_bad=0
   mapfile -t all <"$ran"
   printf '\n%-32s %6s %6s %6s %7s %7s\n' '' ok skip FAIL 'wall s' 'CPU s'
   for line in "${all[@]}"; do
-    read -r kind name <<<"$line"
+    read -r kind name _ <<<"$line"
     log=$logs/$name.log again=${mended[$name]:-0}
     [[ -e $logs/$name.status ]] || { printf '%-32s did not finish\n' "$name"; failed=1; continue; }
     read -r status seconds cpu <"$logs/$name.status"
@@ -228,6 +242,7 @@ summary() { # exits 0 if all passed
     printf '\ntiming-dependent third-party tests that their suites ran twice:\n'
     printf '   %s\n' "${raced[@]}"
   fi
+  "$@" || failed=1
   printf '\n%d checks and tests passed' "$total_ok"
   ((total_later == 0)) || printf '; %d skipped, as listed in tests/clients/later.txt or tests/suites/*/later.txt' "$total_later"
   times >"$scratch/times" # includes the brokers that several parts shared
@@ -241,15 +256,4 @@ summary() { # exits 0 if all passed
 give_up() { # where nothing could be judged
   printf '\nNOT PASSED\n0 passed, 1 failed\n'
   exit 2
-}
-
-remember() { # COMMIT TIER...: records the commit if the tree is still unchanged; `passed` needs the gate and the whole extended tier
-  local tier
-  [[ -n $1 && $1 == "$(clean_commit)" ]] || return 0
-  for tier in "${@:2}"; do echo "$1" >"$logs/passed-$tier"; done
-  if [[ $(cat "$logs"/passed-{gate,extended} 2>/dev/null) == "$1"$'\n'"$1" ]]; then echo "$1" >"$logs/passed"; fi
-}
-
-clean_commit() { # prints the commit if the tree holds nothing else
-  [[ -n $(git status --porcelain 2>&1) ]] || git rev-parse HEAD
 }

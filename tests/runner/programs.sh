@@ -3,10 +3,12 @@
 
 : "${scratch:?}" "${release_subsets[*]:?}"
 
-# Tests that run apart from the rest of their program, as `PROGRAM FILTER...`. The program itself skips them.
+# Tests that run apart from the rest of their program, as `PROGRAM FILTER...`. The program itself skips them, and so does a wider subset.
 declare -gA subsets=(
   [failover]='cluster failover:: lost_logs::'
   [pages]='behavior pages::'
+  [links]='behavior pages::links::'
+  [setting-names]='unit-broker-core each_setting_that_has_an_effect_is_named_by_a_test'
   [idle]='behavior idle::'
   [memory]='bad_input memory::'
   [secure-memory]='secure little_memory'
@@ -24,6 +26,7 @@ declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [
 export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
 
 all_programs() { tests/runner/list-programs names && printf '%s\n' "${!subsets[@]}"; }
+program_sources() { tests/runner/list-programs sources; }
 program_of() { local words=${subsets[$1]:-$1}; echo "${words%% *}"; } # NAME
 is_one_of() { [[ " ${*:2} " == *" $1 "* ]]; } # WORD WORD...
 
@@ -48,11 +51,11 @@ run_program() { # NAME [FILTER...]
     read -ra words <<<"${subsets[$subset]}"
     for filter in "${words[@]:1}"; do
       if [[ $subset == "$1" ]]; then arguments+=("$filter")
-      elif [[ ${words[0]} == "$1" ]]; then arguments+=(--skip "$filter"); fi
+      elif [[ ${subsets[$subset]} == "${subsets[$1]:-$1 }"* ]]; then arguments+=(--skip "$filter"); fi
     done
   done
   [[ -z ${threads[$1]:-} ]] || arguments+=(--test-threads "${threads[$1]}")
   run_tests "$1" "${arguments[@]}"
 }
 
-programs() { local name; for name; do judge cargo "test-$name" run_program "$name"; done; } # NAME...
+programs() { local name; for name; do as_check "cargo:$name" judge cargo "test-$name" run_program "$name"; done; } # NAME...

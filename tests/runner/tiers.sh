@@ -17,11 +17,7 @@ unique() { awk '!seen[$0]++'; }
 shards() { table tiers | awk '{print $1}' | unique | except gate soak; }
 names_in() { table tiers | awk -v shard="$1" -v part="$2" '$1 == shard && $2 == part {for (i = 3; i <= NF; i++) print $i}'; } # SHARD PART
 
-shard_of() { # COMMIT: the shard that CI runs besides the lints
-  local candidates hash
-  mapfile -t candidates < <(shards | except lints upgrades hosts)
-  hash=$(git rev-parse --verify "$1^{commit}") && echo "${candidates[16#${hash:0:8} % ${#candidates[@]}]}"
-}
+recorded_checks() { rows all | awk 'NF == 2 {print $2 ":"} {for (i = 3; i <= NF; i++) print $2 ":" $i}'; } # those of `tests/run all`
 
 rows() { # CHECK...: the rows outside the soak tier, reduced to these checks. Each is `all`, SHARD, PART: or PART:NAME
   table tiers | awk -v checks="$*" '
@@ -31,25 +27,6 @@ rows() { # CHECK...: the rows outside the soak tier, reduced to these checks. Ea
     {names = ""; for (i = 3; i <= NF; i++) if (($2 ":" $i) in wanted) names = names " " $i}
     names != "" {print $1, $2 names}'
 }
-
-affected_checks() { # of the paths in its input
-  local path rules rule pattern checks directory subset
-  mapfile -t rules < <(table paths)
-  while IFS= read -r path; do
-    for rule in "${rules[@]}"; do
-      read -r pattern checks <<<"$rule"
-      # shellcheck disable=SC2053 # it is a pattern
-      [[ $path != $pattern ]] || break
-    done
-    directory=${path#"${pattern%%\**}"}
-    checks=${checks//%/${directory%%/*}}
-    for subset in "${!subsets[@]}"; do
-      if is_one_of "cargo:${subsets[$subset]%% *}" "$checks" && [[ $path == *tests/* ]]; then checks+=" cargo:$subset"; fi
-    done
-    echo "cargo:tidy format: tiers: $checks"
-  done | unique | xargs
-}
-changed_files() { git diff --name-only --no-renames "$1" -- && git ls-files --others --exclude-standard; } # COMMIT
 
 compare_with_tiers() { # its input has every check, as PART or PART NAME
   awk '
