@@ -22,8 +22,8 @@ declare -gA subsets=(
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$(($(nproc) > 2 ? $(nproc) : 2))}
 declare -gA threads=([cluster]=2 [failover]=2 [wire]=4 [behavior]=4 [secure]=4 [kafka]=4 [availability]=3)
 
-# Randomized tests run a range of seeds from this one, after their fixed seeds (tests/cargo/seeds).
-export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
+# A verdict must not depend on chance, so property tests have a fixed seed. Only the soak tier sets JACKDAW_FRESH_SEED (tests/cargo/seeds).
+export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-${JACKDAW_FRESH_SEED:-0}}
 
 all_programs() { tests/runner/list-programs names && printf '%s\n' "${!subsets[@]}"; }
 program_sources() { tests/runner/list-programs sources; }
@@ -33,7 +33,7 @@ is_one_of() { [[ " ${*:2} " == *" $1 "* ]]; } # WORD WORD...
 execute() { # NAME ARGUMENT...: the executable that has these tests, against the binary that they need
   local directory executable
   IFS=$'\t' read -r _ directory executable < <(awk -v name="$(program_of "$1")" '$1 == name' "$scratch/programs")
-  echo "JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
+  [[ -z ${JACKDAW_FRESH_SEED:-} ]] || echo "JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
   local command=(in_own_session)
   # A chaos run in another lane copies the mounts that it sees, and would keep a loop device attached across a power cut.
   [[ $1 != disks && $1 != availability ]] || command+=(unshare --mount)

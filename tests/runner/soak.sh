@@ -6,8 +6,12 @@ mapfile -t soak_clients < <(names_in soak clients)
 mapfile -t soak_scenarios < <(names_in soak scenarios | except gray-failures production-day) # the availability stage runs them
 mapfile -t soak_suites < <(names_in soak suites)
 mapfile -t soak_examples < <(names_in soak examples)
+# These have property tests or use tests/cargo/seeds.
+randomized=(storage sim quorum guard judge unit-broker unit-broker-core unit-protocol unit-schemas unit-security unit-storage unit-tiered)
 
 soak_tier() { # [STAGE...]
+  export JACKDAW_FRESH_SEED=${JACKDAW_FRESH_SEED:-$SRANDOM}
+  export PROPTEST_RNG_SEED=$JACKDAW_FRESH_SEED
   export MODEL_SEEDS=${MODEL_SEEDS:-10000} SIM_SEEDS=${SIM_SEEDS:-4000} CHAOS_SECONDS=${CHAOS_SECONDS:-600}
   export JACKDAW_EXACTLY_ONCE_SECONDS=${JACKDAW_EXACTLY_ONCE_SECONDS:-300} JACKDAW_PIPE_SECONDS=${JACKDAW_PIPE_SECONDS:-600}
   local installing stage stages=("$@")
@@ -16,7 +20,7 @@ soak_tier() { # [STAGE...]
     is_one_of "$stage" "${soak_stages[@]}" || cannot "The soak tier has no stage $stage. Its stages are: ${soak_stages[*]}"
   done
   install_for soak "${stages[@]}" & installing=$!
-  { build_broker && build_tests storage sim pipes cluster availability && build_release; } || give_up
+  { build_broker && build_tests "${randomized[@]}" pipes cluster availability && build_release; } || give_up
   wait "$installing"
   for stage in "${stages[@]}"; do
     say "the soak tier's stage $stage, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
@@ -32,7 +36,9 @@ soak_availability_stage() {
   on_release scenarios "${rows[@]/#/gray-failures+}" # each row has its own time limit and retry
   on_release scenarios production-day production-day+--large production-day+--small
 }
+with_fresh_seeds() { (unset MODEL_SEEDS SIM_SEEDS; judge cargo "fresh-$1" run_program "$1"); } # PROGRAM: with its usual number of seeds
 soak_simulation_stage() {
+  concurrently 2 with_fresh_seeds "${randomized[@]}"
   within $((2 * 3600)) on_release simulate 0 2000
   within 3600 on_release simulate 0 200 --migration
 }
@@ -41,7 +47,7 @@ soak_clients_stage() { lanes soak_client_lane soak_example_lane; }
 soak_kubernetes_stage() { on_release kubernetes; }
 soak_profiles_stage() { within 3600 judge profiles profiles tests/packages/run profiles; }
 soak_kafka_stage() { within $((12 * 3600)) suites kafka-all; }
-soak_client_lane() { clients "${soak_clients[@]}"; scenarios "${soak_scenarios[@]}"; }
+soak_client_lane() { clients "${soak_clients[@]}"; scenarios "${soak_scenarios[@]}" filter-verdicts; } # the last one with a fresh seed
 soak_example_lane() { examples "${soak_examples[@]}"; suites "${soak_suites[@]}"; }
 soak_program_lane() {
   within 3600 judge cargo test-storage run_tests storage model::

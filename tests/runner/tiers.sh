@@ -71,7 +71,7 @@ run_rows() { # ROW...
   prepare "$@"
   for shard in $(printf '%s\n' "${@%% *}" | unique); do
     mapfile -t chosen < <(printf '%s\n' "$@" | grep "^$shard " | except "$shard lint") # `prepare` has run clippy
-    say "$shard, with JACKDAW_FRESH_SEED=$JACKDAW_FRESH_SEED"
+    say "$shard"
     run_shard "${chosen[@]}"
   done
 }

@@ -1,7 +1,7 @@
 //! The seeds that randomized tests run.
 //!
-//! Fixed seeds make a failure repeatable, and fresh ones find new failures. `tests/run` draws the first fresh seed for each
-//! run and passes it in `JACKDAW_FRESH_SEED`. Without that variable, only the fixed seeds run.
+//! Fixed seeds make a failure repeatable, and fresh ones find new failures. `tests/run soak` draws the first fresh seed for
+//! each run and passes it in `JACKDAW_FRESH_SEED`. Without that variable, only the fixed seeds run.
 
 use std::ops::Range;
 
