@@ -58,4 +58,9 @@ run_program() { # NAME [FILTER...]
   run_tests "$1" "${arguments[@]}"
 }
 
-programs() { local name; for name; do as_check "cargo:$name" judge cargo "test-$name" run_program "$name"; done; } # NAME...
+programs() { local name; for name; do as_check "cargo:$name" judge_program "$name"; done; } # NAME...
+judge_program() { # NAME
+  # The largest program can need the usual limit on a slow machine. Each of its tests still has its own.
+  [[ $1 != cluster ]] || local limit=$((2 * limit))
+  judge cargo "test-$1" run_program "$1"
+}

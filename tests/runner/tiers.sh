@@ -9,6 +9,7 @@ declare -F can_run >/dev/null || source "$(dirname "${BASH_SOURCE[0]}")/install.
 tables=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # These run after the lanes, because their clients or compilers need both cores. `counts` takes one from all other programs.
 runs_alone=(rolling-restart exactly-once simulate packages counts)
+shards_that_share_lanes='cluster|lints|programs'
 
 table() { sed '/^#/d; /^$/d' "$tables/$1.txt"; } # NAME
 except() { grep -vxFf <(printf '%s\n' "$@"); }   # NAME...: the other lines of its input
@@ -67,11 +68,12 @@ run_shard() { # ROW...
 }
 
 run_rows() { # ROW...
-  local shard chosen
+  local shards chosen
   prepare "$@"
-  for shard in $(printf '%s\n' "${@%% *}" | unique); do
-    mapfile -t chosen < <(printf '%s\n' "$@" | grep "^$shard " | except "$shard lint") # `prepare` has run clippy
-    say "$shard"
+  for shards in $(printf '%s\n' "${@%% *}" | sed -E "s/^($shards_that_share_lanes)\$/$shards_that_share_lanes/" | unique); do
+    mapfile -t chosen < <(printf '%s\n' "$@" | grep -E "^($shards) " | grep -vE '^[^ ]+ lint$') # `prepare` has run clippy
+    ((${#chosen[@]})) || continue
+    say "$(printf '%s\n' "${chosen[@]%% *}" | unique | xargs)"
     run_shard "${chosen[@]}"
   done
 }
