@@ -1,26 +1,29 @@
 # shellcheck shell=bash
 # Sourced by ../run. Installs whatever the parts need before any of them is judged: programs by apt, clients, suites and Kafka's jars
 # by the registries' own tools. What an installer prints is in $logs/install.log or beside what it installs, never in a test's output.
+# The toolchains of toolchains.txt are only checked.
 
-absent=() # the packages that the gate lacks, and cannot install
+toolchains=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/toolchains.txt
+absent=()               # the packages that the gate lacks, and cannot install
+declare -gA unusable=() # for each toolchain that is missing or too old, the cause and the fix
+
 need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwise ends the run, or skips parts of the gate
-  local program wanted=(cc git ps flock setsid) missing=()
-  local -A package=([node]=nodejs [go]=golang [javac]=default-jdk-headless [mvn]=maven [cc]=build-essential [make]=build-essential
-    [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux [flock]=util-linux [setsid]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2
-    [nc.openbsd]=netcat-openbsd [perf]=linux-perf)
+  local name wanted=(cc git ps flock setsid) missing=()
+  local -A package=([cc]=build-essential [make]=build-essential [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [findmnt]=util-linux
+    [flock]=util-linux [setsid]=util-linux [unshare]=util-linux [ps]=procps [ip]=iproute2 [nc.openbsd]=netcat-openbsd [perf]=linux-perf)
   command -v cargo >/dev/null || cannot "Rust 1.100 or later is missing. Install it with rustup."
   case $1 in
     runner | format | tiers | lint | dependencies) wanted+=(python3) ;;
-    gate) wanted+=(python3 node npm javac mvn) ;;
+    gate) wanted+=(python3 nodejs jdk maven) ;;
     programs) wanted+=(python3 curl) ;;
     model) wanted+=(python3) ;;
     operator | simulate) wanted+=(python3) ;;
-    scripts) wanted+=(python3 shellcheck javac mvn go) ;;
-    examples) wanted+=(python3 javac mvn) ;;
+    scripts) wanted+=(python3 shellcheck jdk maven go) ;;
+    examples) wanted+=(python3 jdk maven) ;;
     instructions) wanted+=(python3 valgrind) ;;
     counts) wanted+=(python3 valgrind perf) ;;
-    clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 node npm javac mvn go kcat make) ;;
-    *) wanted+=(python3 node npm javac mvn go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl openssl) ;;
+    clients | secure | suites | real-data | misuse | scenarios | kafka) wanted+=(python3 nodejs jdk maven go kcat make) ;;
+    *) wanted+=(python3 nodejs jdk maven go kcat make mkfs.ext4 mkfs.xfs findmnt ip unshare valgrind curl openssl) ;;
   esac
   [[ $1 != extended && $1 != model ]] || wanted+=(spin)
   [[ $1 != extended && $1 != soak && $1 != benchmarks ]] || wanted+=(perf)
@@ -44,13 +47,19 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   if [[ $1 == extended || $1 == cargo || " ${*:2} " == *" cluster "* ]]; then wanted+=(prometheus); fi
   if [[ $1 == soak || " ${*:2} " == *" availability "* ]]; then wanted+=(rsync mkfs.ext4 unshare); fi
   [[ ${*:2} != *gray-failures* && ${*:2} != *production-day* ]] || wanted+=(ip unshare mkfs.ext4)
-  for program in "${wanted[@]}"; do command -v "$program" >/dev/null || missing+=("${package[$program]:-$program}"); done
-  python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
-  need_current_python "$1"
+  for name in "${wanted[@]}"; do
+    if grep -q "^$name " "$toolchains"; then check_toolchain "$name"
+    elif ! command -v "$name" >/dev/null; then missing+=("${package[$name]:-$name}"); fi
+  done
+  [[ -v unusable[python3] ]] || python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+  if ((${#unusable[@]})); then
+    may_skip "$1" || cannot "tests/run $1 needs toolchains that it does not install."$'\n'"$(how_to_install)"
+    how_to_install >&2
+  fi
   ((${#missing[@]})) || return 0
   if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
     # The Rust tests need none of these.
-    if [[ $1 == gate && -z ${JACKDAW_SKIP_NOTHING:-} && " ${missing[*]} " != *\ @(build-essential|git|procps|util-linux)\ * ]]; then
+    if may_skip "$1" && [[ " ${missing[*]} " != *\ @(build-essential|git|procps|util-linux)\ * ]]; then
       absent+=("${missing[@]}")
       return
     fi
@@ -58,25 +67,42 @@ need() { # TIER or PART [NAME...]: installs missing programs if it can; otherwis
   fi
   say "installing ${missing[*]}"
   tests/runner/debian "${missing[@]}" || give_up
-  need_current_python "$1"
 }
-need_current_python() { # TIER or PART: a distribution's package may be too old
-  local problem="tests/run needs Python 3.15 or later as python3. Install it from python.org, or with pyenv or uv."
-  if ! command -v python3 >/dev/null || python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))'; then return 0; fi
-  [[ $1 == gate && -z ${JACKDAW_SKIP_NOTHING:-} ]] || cannot "$problem"
-  echo "$problem" >&2
-  absent+=(python3)
+may_skip() { [[ $1 == gate && -z ${JACKDAW_SKIP_NOTHING:-} ]]; } # TIER or PART
+
+check_toolchain() { # TOOLCHAIN: adds it to `unusable` if one of its programs is missing, fails or is too old
+  local program argument required source problem
+  while read -r _ program argument required source; do
+    problem=$(version_problem "$program" "$argument" "$required")
+    [[ -n $problem ]] || continue
+    unusable[$1]="The tests need $program $required or later, but $problem. Install $source."
+    return
+  done < <(grep "^$1 " "$toolchains")
 }
-can_run() { # CHECK: of the gate, with the packages that are absent
-  local package packages
+version_problem() { # PROGRAM ARGUMENT REQUIRED: prints nothing if the program reports that version or a later one
+  local path output version='(^| |v|go)([0-9]+(\.[0-9]+)*)'
+  if ! path=$(command -v "$1"); then
+    echo "it is not on the PATH"
+  elif ! output=$("$1" "$2" 2>/dev/null </dev/null) || [[ ! $output =~ $version ]]; then
+    echo "'$path $2' reports no version"
+  elif ! printf '%s\n' "$3" "${BASH_REMATCH[2]}" | sort --version-sort --check=quiet; then
+    echo "$path is version ${BASH_REMATCH[2]}"
+  fi
+}
+how_to_install() { # the toolchains that are unusable, and the packages that are absent
+  ((${#unusable[@]} == 0)) || printf '%s\n' "${unusable[@]}" | sort
+  ((${#absent[@]} == 0)) || echo "On Debian or Ubuntu: sudo apt-get install ${absent[*]}"
+}
+can_run() { # CHECK: of the gate, without the toolchains that are unusable and the packages that are absent
+  local name names
   case $1 in
-    runner) packages=(python3) ;;
-    confluent-kafka) packages=(python3 python3-venv) ;;
-    java-*) packages=(python3 default-jdk-headless maven) ;;
-    kafkajs) packages=(python3 nodejs npm) ;;
+    runner) names=(python3) ;;
+    confluent-kafka) names=(python3 python3-venv) ;;
+    java-*) names=(python3 jdk maven) ;;
+    kafkajs) names=(python3 nodejs) ;;
     *) return 0 ;;
   esac
-  for package in "${packages[@]}"; do [[ " ${absent[*]} " != *" $package "* ]] || return 1; done
+  for name in "${names[@]}"; do [[ " ${!unusable[*]} ${absent[*]} " != *" $name "* ]] || return 1; done
 }
 cannot() { echo "$1" >&2; give_up; }
 
