@@ -1,7 +1,8 @@
 # docs/kubernetes.md explains how to install, secure, scale and upgrade a release.
 
 image:
-  # Required. The default image of `docker build .`; the bare variant lacks the shell that the pods need.
+  # Required. A published chart names its release's image here. Otherwise, name the default image of `docker build .`;
+  # the bare variant lacks the shell that the pods need.
   repository: ""
   # Defaults to the chart's appVersion.
   tag: ""
