@@ -23,11 +23,11 @@ jobs:
       runner: ubuntu-24.04-arm
       label: arm64
 
-  extended:
+  all:
     uses: ./.github/workflows/run.yml
     with:
-      command: tests/run extended lints programs cluster clients scenarios release upgrades # `hosts` needs Debian 12
-      label: extended
+      command: tests/run all
+      label: all
 
   # One job for each stage, because a job may take six hours.
   soak:

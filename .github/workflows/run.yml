@@ -28,42 +28,55 @@ jobs:
       image: rust:1.100-bookworm
       # The tests create namespaces, loop devices, and overlay mounts in /tmp.
       options: --privileged --init
-      volumes: ["/dev:/dev", "/tmp"]
+      volumes:
+        - /dev:/dev
+        - /tmp
+        - /usr/local/lib/android:/unused/android
+        - /usr/local/.ghcup:/unused/haskell
+        - /usr/share/dotnet:/unused/dotnet
+        - /usr/share/swift:/unused/swift
     env:
       CARGO_INCREMENTAL: 0
+      JACKDAW_SKIP_NOTHING: 1
     defaults:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v5
+      # GitHub guarantees only 14 GB, which the debug build alone can fill.
+      - name: Free the disk space of the runner's SDKs
+        if: runner.environment == 'github-hosted'
+        run: find /unused -mindepth 2 -delete && df -h .
+      - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # the rolling upgrade builds a released commit
+          fetch-depth: 0 # the rolling upgrades build released commits
           persist-credentials: false
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 26
-      - uses: actions/setup-python@v6
-      - uses: actions/setup-java@v5
-        with:
-          distribution: temurin
-          java-version: 25
-      - uses: actions/setup-go@v6
-        with:
-          go-version: "1.27"
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - run: .ci/prepare-container
+      - id: versions
+        run: .ci/prepare-container
+      # These three install builds that run on any current Linux.
+      - uses: actions/setup-node@v7
+        with:
+          node-version: ${{ steps.versions.outputs.nodejs }}
+      - uses: actions/setup-java@v6
+        with:
+          distribution: temurin
+          java-version: ${{ steps.versions.outputs.jdk }}
+      - uses: actions/setup-go@v7
+        with:
+          go-version: ${{ steps.versions.outputs.go }}
+          cache: false
       - run: ${{ inputs.command }}
+        timeout-minutes: 340 # GitHub cancels a job after six hours, and then uploads no logs
       - if: inputs.upload-packages
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: packages-${{ inputs.label }}
           path: target/packages/release
           if-no-files-found: error
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ inputs.label }}
           path: target/test-logs/*.log
