@@ -1,14 +1,15 @@
 //! The records that a shortened retention deletes are set aside as discarded records.
 
 use jackdaw_test_support::batch::now_ms;
-use jackdaw_test_support::{Broker, DATA_LOSS, Options, requests, segments};
+use jackdaw_test_support::{Broker, DATA_LOSS, Medium, Options, requests, segments};
 
 use crate::retention::{a_round, create, segment, starts_at};
 
 const HOUR_MS: i64 = 3_600_000;
 
+/// In memory, because nothing is set aside on a disk that is over 80 % full.
 fn options() -> Options {
-    Options::new().set("log.retention.check.interval.ms", 10)
+    Options::new().medium(Medium::Memory).set("log.retention.check.interval.ms", 10)
 }
 
 fn set_aside(broker: &Broker, topic: &str) -> Vec<i64> {

@@ -1,7 +1,7 @@
 //! Retention on several replicas: the leader decides, unless the other brokers would keep the records.
 
 use jackdaw_test_support::batch::{Batch, now_ms};
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, requests, segments};
+use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, Medium, requests, segments};
 
 use crate::{expected, numbered, texts};
 
@@ -111,7 +111,7 @@ fn a_new_replica_takes_the_arrival_times_of_its_leader() {
 
 #[test]
 fn only_the_leader_sets_records_aside_and_delete_records_erases_them_under_its_successor() {
-    let mut cluster = options().set("auto.leader.rebalance.enable", false).start();
+    let mut cluster = options().medium(Medium::Memory).set("auto.leader.rebalance.enable", false).start();
     cluster.create_topic_on("mistyped", &[1, 2, 3], &[ON_ALL]);
     cluster.produce("mistyped", 0, &numbered(0, 10));
     requests::alter_topic(&mut cluster.client(1), "mistyped", &[("retention.ms", "7")]);

@@ -4,7 +4,7 @@ use jackdaw_protocol::messages::{DescribeTieringRequest, FindCoordinatorRequest}
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::producer::{Producer, Protocol};
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
-use jackdaw_test_support::{Broker, Client, Options, requests, segments, transactions};
+use jackdaw_test_support::{Broker, Client, Medium, Options, requests, segments, transactions};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 
 use super::support::*;
@@ -406,7 +406,7 @@ fn tiered_records_with_old_timestamps_expire_by_their_arrival_and_still_leave_th
 #[test]
 fn a_mistyped_retention_of_a_tiered_topic_sets_its_local_segments_aside() {
     let bucket = Bucket::new();
-    let broker = bucket.broker().start();
+    let broker = bucket.broker().medium(Medium::Memory).start();
     let mut client = broker.client();
     requests::create_topic_with(&mut client, "t", 1, &TIERED[..3]);
     fill(&mut client, "t", 0, 0..30);

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
+use crate::Medium;
 use crate::wire::Client;
 
 /// No start, stop or answer may take longer.
@@ -63,6 +64,7 @@ pub struct Options {
     arguments: Vec<String>,
     environment: Vec<(String, String)>,
     data_dir: Option<PathBuf>,
+    medium: Medium,
 }
 
 impl Options {
@@ -94,6 +96,13 @@ impl Options {
     #[must_use]
     pub fn data_dir(mut self, path: &Path) -> Options {
         self.data_dir = Some(path.to_owned());
+        self
+    }
+
+    /// Where the broker's own data directory is.
+    #[must_use]
+    pub fn medium(mut self, medium: Medium) -> Options {
+        self.medium = medium;
         self
     }
 
@@ -156,7 +165,7 @@ impl Broker {
     }
 
     fn start_with(options: Options) -> Broker {
-        let scratch = options.data_dir.is_none().then(|| TempDir::new().unwrap());
+        let scratch = options.data_dir.is_none().then(|| options.medium.temp_dir());
         let data_dir = match (&options.data_dir, &scratch) {
             (Some(path), _) => path.clone(),
             (None, Some(scratch)) => scratch.path().join("data"),

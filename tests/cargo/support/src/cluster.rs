@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
+use crate::Medium;
 use crate::broker::{binary, repository, spawn_collecting};
 use crate::ports::PortBlock;
 use crate::wire::Client;
@@ -61,6 +62,7 @@ pub struct ClusterOptions {
     of_node: Vec<(i32, String)>,
     arguments: Vec<String>,
     binary: PathBuf,
+    medium: Medium,
 }
 
 impl ClusterOptions {
@@ -76,6 +78,7 @@ impl ClusterOptions {
             of_node: Vec::new(),
             arguments: Vec::new(),
             binary: binary().to_owned(),
+            medium: Medium::Disk,
         }
     }
 
@@ -126,10 +129,17 @@ impl ClusterOptions {
         self
     }
 
+    /// Where the nodes' directories are.
+    #[must_use]
+    pub fn medium(mut self, medium: Medium) -> ClusterOptions {
+        self.medium = medium;
+        self
+    }
+
     /// Writes the files of every node and starts none.
     pub fn prepare(self) -> Cluster {
         let permit = Permit::wait(self.at_once);
-        let root = TempDir::new().unwrap();
+        let root = self.medium.temp_dir();
         let ports = PortBlock::reserve(u16::try_from(self.nodes + self.others).unwrap());
         let nodes =
             (1..=self.nodes + self.others).map(|id| Node::prepare(&self, root.path(), id, ports.first)).collect();

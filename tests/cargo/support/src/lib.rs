@@ -32,6 +32,7 @@ pub mod fields;
 pub mod kafka;
 mod ledger;
 pub mod log_dirs;
+mod medium;
 pub mod message_set;
 pub mod ports;
 pub mod producer;
@@ -50,6 +51,7 @@ pub use broker::{Broker, Options, PATIENCE};
 pub use cluster::{Cluster, ClusterOptions};
 pub use kafka_protocol::messages;
 pub use ledger::{Ledger, Over};
+pub use medium::Medium;
 pub use wire::Client;
 
 /// Marks a failure message that reports lost, corrupt or duplicated records. `tests/run` never retries such a test.

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
+use crate::Medium;
+
 /// The file systems that Kafka's users run on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileSystem {
@@ -49,8 +51,7 @@ pub struct Volume {
 impl Volume {
     /// Makes and mounts one of so many MiB; xfs takes at least 300.
     pub fn new(kind: FileSystem, mib: u64) -> Volume {
-        let memory = Path::new("/dev/shm");
-        let scratch = if memory.is_dir() { TempDir::new_in(memory) } else { TempDir::new() }.unwrap();
+        let scratch = Medium::Memory.temp_dir();
         let (image, mount) = (scratch.path().join("image"), scratch.path().join("mount"));
         std::fs::File::create(&image).unwrap().set_len(mib << 20).unwrap();
         std::fs::create_dir(&mount).unwrap();
