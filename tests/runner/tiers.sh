@@ -105,6 +105,7 @@ skip_what_cannot_run() { # moves checks from the rows in `selected` to `skipped`
 }
 report_skipped() { # fails if any check was skipped
   ((${#skipped[@]})) || return 0
-  printf '\nSkipped, because programs are missing: %s\nOn Debian or Ubuntu: sudo apt-get install %s\n' "${skipped[*]}" "${absent[*]}"
+  printf '\nSkipped, because programs are missing: %s\n' "${skipped[*]}"
+  how_to_install
   return 1
 }
