@@ -2,159 +2,106 @@
 
 import http.client
 import shutil
-import signal
-import socket
-import struct
-import subprocess
-import sys
-import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import closing
+from functools import partial
 from pathlib import Path
+from typing import Any
 
-from launcher import METRICS_OFFSET, RUNNING, Nodes, cpu_seconds, memory
-from runner import ROOT
+from launcher import METRICS_OFFSET, Nodes, free_ports, peer
+from messages import Connection, Fields
+from waiting import wait_for
 
-sys.path.insert(0, str(ROOT / "tests" / "clients"))
-
-from wire import Broker, Reader, string  # noqa: E402
-
-METADATA, LIST_OFFSETS, CREATE_TOPICS, DELETE_TOPICS, DESCRIBE_CONFIGS = 3, 2, 19, 20, 32
-ELECT_LEADERS, ALTER_CONFIGS, DESCRIBE_QUORUM = 43, 44, 55
+VERSIONS = {
+    "CreateTopics": 4,
+    "DeleteTopics": 1,
+    "DescribeQuorum": 0,
+    "ElectLeaders": 1,
+    "IncrementalAlterConfigs": 0,
+    "ListOffsets": 4,
+    "Metadata": 7,
+}
 TOPIC_RESOURCE = 2
+LATEST = -1
+TIMEOUT_MS = 60_000
 IDS = (1, 2, 3)
 # Index, error, leader, ISR and leader epoch.
 PartitionState = tuple[int, int, int, tuple[int, ...], int]
-# Every wait ends after so long.
+# The limit of every wait.
 PATIENCE_S = {"jackdaw": 60, "kafka": 180}
 
 
-class Connection(Broker):
-    """A connection on which answers may also be awaited later."""
-
-    def __init__(self, port: int, timeout: float = 10) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=timeout)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-
-    def send(self, api: int, version: int, body: bytes) -> None:
-        request = struct.pack(">hhi", api, version, 1) + string("figures") + body
-        self.socket.sendall(struct.pack(">i", len(request)) + request)
-
-    def answer(self):
-        return Reader(self.receive(struct.unpack(">i", self.receive(4))[0])[4:])
-
-    def receive(self, size: int) -> bytes:
-        data, at = bytearray(size), 0
-        while at < size:
-            got = self.socket.recv_into(memoryview(data)[at:])
-            if not got:
-                raise ConnectionError("the broker closed the connection")
-            at += got
-        return bytes(data)
-
-    def close(self):
-        self.socket.close()
+def metadata_request(topics: Iterable[str]) -> Fields:
+    return {"topics": [{"name": name} for name in topics], "allow_auto_topic_creation": False}
 
 
-def metadata_body(topics):
-    return struct.pack(">i", len(topics)) + b"".join(map(string, topics)) + b"\0"
+def configure_request(topic: str, settings: Mapping[str, str]) -> Fields:
+    """The fields of IncrementalAlterConfigs."""
+    configs = [{"name": key, "value": value} for key, value in settings.items()]
+    return {"resources": [{"resource_type": TOPIC_RESOURCE, "resource_name": topic, "configs": configs}]}
 
 
-def read_metadata(reply):
-    """Topic -> (error, [(index, error, leader, in-sync replicas, leader epoch)]), of Metadata 7."""
-    reply.take("i")
-    reply.array(lambda: (reply.take("i"), reply.string(), reply.take("i"), reply.string()))
-    reply.string(), reply.take("i")
-    numbers = struct.Struct(">hiii")
-
-    def integers():
-        (count,) = struct.unpack_from(">i", reply.data, reply.at)
-        found = struct.unpack_from(f">{count}i", reply.data, reply.at + 4)
-        reply.at += 4 + 4 * count
-        return found
-
-    def partition():
-        error, index, leader, epoch = numbers.unpack_from(reply.data, reply.at)
-        reply.at += numbers.size
-        integers()
-        isr = integers()
-        integers()
-        return index, error, leader, isr, epoch
-
-    def topic():
-        error, name = reply.take("h"), reply.string()
-        reply.take("b")
-        return name, (error, reply.array(partition))
-
-    return dict(reply.array(topic))
+def offsets_request(partitions: Mapping[str, Iterable[int]], timestamp: int = LATEST) -> Fields:
+    """The fields of ListOffsets."""
+    topics = [
+        {"name": name, "partitions": [{"partition_index": index, "timestamp": timestamp} for index in indexes]}
+        for name, indexes in partitions.items()
+    ]
+    return {"replica_id": -1, "topics": topics}
 
 
-def compact(text):
-    return bytes([len(text) + 1]) + text.encode()
-
-
-class Cluster:
+class Cluster(Nodes):
     """Three nodes, combined brokers and controllers, with the settings that `peers/kafka config` prints."""
 
-    def __init__(self, name: str, folder: Path, binary: str | None = None, settings: Sequence[str] = ()) -> None:
-        self.name, self.folder, self.binary, self.settings = name, Path(folder), binary, list(settings)
-        self.processes, self.connections = {}, {}
-        self.patience = PATIENCE_S[name]
+    def __init__(self, name: str, directory: Path, binary: str, settings: Sequence[str] = ()) -> None:
+        super().__init__(name, directory, binary, PATIENCE_S[name])
+        self.settings = list(settings)
+        self.has_metrics = False
+        self.connections: dict[int, Connection] = {}
 
     def start(self, wrappers: Mapping[int, Sequence[str]] | None = None, has_metrics: bool = False) -> Cluster:
         """`wrappers` has the commands that run some of the nodes, such as valgrind."""
-        self.nodes = Nodes(self.name, self.folder, self.binary, self.settings)
-        for node, wrapper in (wrappers or {}).items():
-            self.nodes.commands[node][:0] = wrapper
-        self.port = self.nodes.port
+        self.port = free_ports()
+        self.has_metrics = has_metrics
         for node in IDS:
-            if has_metrics:
-                self.nodes.commands[node] += ["--override", f"metrics.listener=127.0.0.1:{self.metrics_port(node)}"]
-            self.start_node(node)
+            defaults = peer("config", str(self.directory), str(node), str(len(IDS)), str(self.port)).splitlines()
+            self.add(node, defaults + self.settings, (wrappers or {}).get(node, ()))
+            self.override(node, self.metrics_settings(node))
+        self.start_all()
         self.wait("three brokers", lambda: len(self.brokers()) == 3)
         return self
 
-    def start_node(self, node: int) -> None:
-        self.processes[node] = self.nodes.start(node)
+    def add_broker(self, node: int) -> None:
+        """Configures another node like the first, but only as a broker."""
+        listener = f"PLAINTEXT://{self.address(node)}"
+        self.commands[node] = list(self.commands[1])
+        self.override(node, [f"node.id={node}", "process.roles=broker", f"log.dirs={self.directory}/{node}/data"])
+        self.override(node, [f"listeners={listener}", f"advertised.listeners={listener}", *self.metrics_settings(node)])
+
+    def override(self, node: int, settings: Iterable[str]) -> None:
+        """Adds settings for the later startups of a Jackdaw node."""
+        self.commands[node] += [f"--override={it}" for it in settings]
 
     def signal(self, node: int, how: int) -> float:
-        """Ends a node's process; the moment at which it was told to."""
-        began = time.monotonic()
-        self.processes[node].send_signal(how)
         self.connections.pop(node, None)
-        return began
-
-    def reap(self, node: int) -> float:
-        """Waits until a node that was told to end has done so; the moment."""
-        process = self.processes.pop(node)
-        try:
-            process.wait(self.patience)
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
-            raise RuntimeError(f"{self.name} {node} did not exit within {self.patience} s") from None
-        finally:
-            RUNNING.discard(process.pid)
-        return time.monotonic()
-
-    def kill(self) -> None:
-        for node in list(self.processes):
-            self.signal(node, signal.SIGKILL)
-            self.reap(node)
+        return super().signal(node, how)
 
     def stop(self) -> None:
         """Kills the nodes and deletes their data."""
         self.kill()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        shutil.rmtree(self.directory, ignore_errors=True)
 
     def bootstrap(self) -> str:
-        return ",".join(f"127.0.0.1:{self.port + node - 1}" for node in IDS)
+        return ",".join(map(self.address, IDS))
 
     def address(self, node: int) -> str:
         return f"127.0.0.1:{self.port + node - 1}"
 
     def metrics_port(self, node: int) -> int:
         return self.port + METRICS_OFFSET + node - 1
+
+    def metrics_settings(self, node: int) -> list[str]:
+        return [f"metrics.listener=127.0.0.1:{self.metrics_port(node)}"] if self.has_metrics else []
 
     def metric(self, name: str, label: str = "") -> float:
         """The sum of all nodes' series with this name and label. Needs `has_metrics`."""
@@ -167,79 +114,66 @@ class Cluster:
             raise RuntimeError(f"no node exports {name} {label}")
         return sum(values)
 
-    def pids(self) -> list[int]:
-        return [process.pid for process in self.processes.values()]
+    def wait[T](
+        self, what: str, condition: Callable[[], T | None], pause: float = 0.02, patience: float | None = None
+    ) -> T:
+        """`wait_for` while nodes start and stop, so a failed connection is no error."""
+        seconds = patience or self.patience
+        return wait_for(what, condition, seconds=seconds, pause=pause, ignoring=OSError, details=self.log_ends)
 
-    def cpu(self) -> float:
-        """CPU seconds of all nodes together."""
-        return sum(cpu_seconds(process.pid) for process in self.processes.values())
-
-    def memory(self, field: str = "RssAnon") -> int:
-        """Bytes of all nodes together; anonymous memory by default."""
-        return sum(memory(process.pid, field) for process in self.processes.values())
-
-    def wait[T](self, what: str, look: Callable[[], T], pause: float = 0.02, patience: float | None = None) -> T:
-        until = time.monotonic() + (patience or self.patience)
-        while time.monotonic() < until:
-            try:
-                if found := look():
-                    return found
-            except (OSError, struct.error):
-                pass  # somebody is just coming or going
-            time.sleep(pause)
-        logs = {node: (self.folder / f"{node}.log").read_text(errors="replace")[-400:] for node in IDS}
-        raise RuntimeError(f"{self.name}: timed out waiting for {what}; the logs end with {logs}")
-
-    def ask(self, node, api, version, body):
-        """A request to a node, on the connection that is kept to it."""
+    def request(self, node: int, api: str, fields: Fields) -> Any:
+        """Sends a request once, on the connection that is kept to a node."""
         if node not in self.connections:
-            self.connections[node] = Connection(self.port + node - 1)
+            self.connections[node] = Connection(self.address(node), VERSIONS, timeout=10)
         try:
-            return self.connections[node].call(api, version, body)
+            return self.connections[node].attempt(api, fields)
         except OSError:
             self.connections.pop(node).close()
             raise
 
-    def ask_any(self, api, version, body):
-        error = ConnectionError("no node is running")
+    def request_any(self, api: str, fields: Fields) -> Any:
+        error: OSError = ConnectionError("no node is running")
         for node in list(self.processes):
             try:
-                return self.ask(node, api, version, body)
+                return self.request(node, api, fields)
             except OSError as failed:
                 error = failed
         raise error
 
     def brokers(self) -> list[int]:
-        reply = self.ask_any(METADATA, 7, metadata_body([]))
-        reply.take("i")
-        return [row[0] for row in reply.array(lambda: (reply.take("i"), reply.string(), reply.take("i"), reply.string()))]
+        return [it.node_id for it in self.request_any("Metadata", metadata_request([])).brokers]
 
     def topics(self, names: Sequence[str], node: int | None = None) -> dict[str, tuple[int, list[PartitionState]]]:
-        body = metadata_body(names)
-        return read_metadata(self.ask(node, METADATA, 7, body) if node else self.ask_any(METADATA, 7, body))
+        """The error code and the partitions of each topic."""
 
-    def create(self, name, leaders, configs=()):
+        def state(it: Any) -> PartitionState:
+            return it.partition_index, it.error_code, it.leader_id, tuple(it.isr_nodes), it.leader_epoch
+
+        fields = metadata_request(names)
+        response = self.request(node, "Metadata", fields) if node else self.request_any("Metadata", fields)
+        return {topic.name: (topic.error_code, list(map(state, topic.partitions))) for topic in response.topics}
+
+    def create(self, name: str, leaders: Sequence[int], configs: Sequence[tuple[str, str]] = ()) -> None:
         self.create_all([name], leaders, configs)
 
     def create_all(self, names: Sequence[str], leaders: Sequence[int], configs: Sequence[tuple[str, str]] = ()) -> None:
         """Creates topics whose partitions have three replicas and these preferred leaders, and waits for full ISRs."""
-        assignments = b"".join(
-            struct.pack(">iiiii", index, 3, *rotated(leader)) for index, leader in enumerate(leaders)
-        )
-        settings = b"".join(string(key) + string(value) for key, value in configs)
-        layout = struct.pack(">ihi", -1, -1, len(leaders)) + assignments + struct.pack(">i", len(configs)) + settings
-        body = struct.pack(">i", len(names)) + b"".join(string(name) + layout for name in names)
-        body += struct.pack(">ib", 60_000, 0)
+        layout = {
+            "num_partitions": -1,
+            "replication_factor": -1,
+            "assignments": [{"partition_index": at, "broker_ids": rotated(it)} for at, it in enumerate(leaders)],
+            "configs": [{"name": key, "value": value} for key, value in configs],
+        }
+        fields = {"topics": [{"name": name, **layout} for name in names], "timeout_ms": TIMEOUT_MS}
 
-        def created():
-            reply = self.ask_any(CREATE_TOPICS, 4, body)
-            reply.take("i")
-            topics = reply.array(lambda: (reply.string(), reply.take("h"), reply.string()))
-            for name, error, text in topics:
+        def created() -> bool:
+            topics = self.request_any("CreateTopics", fields).topics
+            for topic in topics:
                 # 36: an earlier attempt created it. 7, 38 and 41 are retried.
-                if error not in (0, 7, 36, 38, 41):
-                    raise RuntimeError(f"{self.name}: cannot create {name}: {error} {text}")
-            return all(error in (0, 36) for _, error, _ in topics)
+                if topic.error_code not in (0, 7, 36, 38, 41):
+                    cause = f"{topic.error_code} {topic.error_message}"
+                    raise RuntimeError(f"{self.name}: cannot create {topic.name}: {cause}")
+            return all(topic.error_code in (0, 36) for topic in topics)
 
         for connection in self.connections.values():
             connection.socket.settimeout(self.patience)
@@ -247,72 +181,52 @@ class Cluster:
         self.wait_whole(names, len(leaders))
 
     def delete(self, *names: str) -> None:
-        body = struct.pack(">i", len(names)) + b"".join(map(string, names)) + struct.pack(">i", 60_000)
-        self.ask_any(DELETE_TOPICS, 1, body)
+        self.request_any("DeleteTopics", {"topic_names": list(names), "timeout_ms": TIMEOUT_MS})
 
     def configure(self, topic: str, key: str, value: str) -> None:
-        resource = struct.pack(">ib", 1, TOPIC_RESOURCE) + string(topic)
-        change = struct.pack(">i", 1) + string(key) + b"\0" + string(value)
-        reply = self.ask_any(ALTER_CONFIGS, 0, resource + change + b"\0")
-        reply.take("i"), reply.take("i")
-        if error := reply.take("h"):
-            raise RuntimeError(f"{self.name}: cannot set {key} of {topic}: {error} {reply.string()}")
+        (result,) = self.request_any("IncrementalAlterConfigs", configure_request(topic, {key: value})).responses
+        if result.error_code:
+            raise RuntimeError(f"{self.name}: cannot set {key} of {topic}: {result.error_code} {result.error_message}")
 
     def wait_whole(self, names: Sequence[str], partitions: int, pause: float = 0.02) -> None:
-        """Until every partition of each topic has a leader and three replicas in sync, as every node sees it."""
-        def whole(node):
+        """Waits until every node reports a leader and an ISR of three replicas for every partition of these topics."""
+
+        def is_whole(node: int) -> bool:
             topics = self.topics(names, node)
             return len(topics) == len(names) and all(
-                error == 0 and len(found) == partitions and all(p[1] == 0 and p[2] > 0 and len(p[3]) == 3 for p in found)
+                error == 0
+                and len(found) == partitions
+                and all(code == 0 and leader > 0 and len(isr) == 3 for _, code, leader, isr, _ in found)
                 for error, found in topics.values()
             )
 
         for node in list(self.processes):
-            self.wait(f"a full ISR for {names[0]}", lambda: whole(node), pause)
+            self.wait(f"a full ISR for {names[0]}", partial(is_whole, node), pause)
 
     def controller(self) -> int:
         """The active controller: the leader of the metadata quorum."""
-        head = struct.pack(">hhi", DESCRIBE_QUORUM, 0, 1) + string("figures") + b"\0"
-        body = head + b"\x02" + compact("__cluster_metadata") + b"\x02" + struct.pack(">i", 0) + b"\0\0\0"
+        fields = {"topics": [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]}
 
-        def ask():
+        def leader() -> int | None:
             for node in list(self.processes):
-                connection = Connection(self.port + node - 1)
-                try:
-                    connection.socket.sendall(struct.pack(">i", len(body)) + body)
-                    reply = Reader(connection.receive(struct.unpack(">i", connection.receive(4))[0])[5:])
-                finally:
-                    connection.close()
-                if reply.take("h") == 0 and reply.take("b") == 2:
-                    name_and_count = reply.take("b")
-                    reply.at += name_and_count
-                    _, error, leader = reply.take("i"), reply.take("h"), reply.take("i")
-                    if error == 0 and leader in self.processes:
-                        return leader
+                with closing(Connection(self.address(node), VERSIONS, timeout=10)) as connection:
+                    response = connection.attempt("DescribeQuorum", fields)
+                if not response.error_code and response.topics:
+                    (quorum,) = response.topics[0].partitions
+                    if not quorum.error_code and quorum.leader_id in self.processes:
+                        return int(quorum.leader_id)
             return None
 
-        return self.wait("an active controller", ask)
+        return self.wait("an active controller", leader)
 
     def elect_preferred(self) -> None:
         """The first replica of each partition leads it again."""
-        self.ask_any(ELECT_LEADERS, 1, struct.pack(">bii", 0, -1, 60_000))
+        self.request_any("ElectLeaders", {"election_type": 0, "topic_partitions": None, "timeout_ms": TIMEOUT_MS})
 
-    def unserved(self, node, names, partitions):
-        """How many of a node's partitions it does not answer for as their leader: ListOffsets of their ends."""
-        body = struct.pack(">ibi", -1, 0, len(names))
-        for name in names:
-            wanted = b"".join(struct.pack(">iiq", index, -1, -1) for index in partitions[name])
-            body += string(name) + struct.pack(">i", len(partitions[name])) + wanted
-        reply = self.ask(node, LIST_OFFSETS, 4, body)
-        reply.take("i")
-        row = struct.Struct(">ihqqi")
-        unserved = 0
-        for _ in range(reply.take("i")):
-            reply.string()
-            for _ in range(reply.take("i")):
-                unserved += row.unpack_from(reply.data, reply.at)[1] != 0
-                reply.at += row.size
-        return unserved
+    def unserved(self, node: int, partitions: Mapping[str, Iterable[int]]) -> int:
+        """The number of these partitions for which a node responds to ListOffsets with an error."""
+        response = self.request(node, "ListOffsets", offsets_request(partitions))
+        return sum(it.error_code != 0 for topic in response.topics for it in topic.partitions)
 
 
 def rotated(first: int) -> list[int]:

@@ -1,6 +1,7 @@
-"""Starts and stops every server that the benchmarks measure: Jackdaw, Apache Kafka and the baseline programs.
+"""Starts and stops every server of the Python tests and benchmarks: Jackdaw, Apache Kafka and the baseline programs.
 
-All servers listen on free ports of 127.0.0.1, so several benchmarks can run on one machine.
+`Broker` is a single broker, and `Nodes` is a cluster. A server listens on free ports of 127.0.0.1 unless its caller
+chooses the addresses, so several programs can run on one machine.
 """
 
 import base64
@@ -17,8 +18,10 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from signal import SIGTERM
 
 from runner import PEER
+from waiting import TimedOut, wait_for
 
 TIMEOUT_S = 600
 SETTLE_TIMEOUT_S = 60
@@ -72,6 +75,18 @@ def memory(pid: int, field: str = "RssAnon") -> int:
     return next(int(line.split()[1]) for line in lines if line.startswith(f"{field}:")) * 1024
 
 
+def settle(pids: Sequence[int], window_s: float = 0.5, seconds: float = SETTLE_TIMEOUT_S) -> None:
+    """Waits until these processes use under a tenth of a core for `window_s`, but no longer than `seconds`."""
+
+    def are_idle() -> bool:
+        before = sum(map(cpu_seconds, pids))
+        time.sleep(window_s)
+        return sum(map(cpu_seconds, pids)) - before < window_s / 10
+
+    with suppress(TimedOut):
+        wait_for("idle servers", are_idle, seconds=seconds, pause=0)
+
+
 def serve_command(binary: str, data: Path, listeners: Sequence[str], settings: Sequence[str]) -> list[str]:
     command = [binary, "serve", "--data-dir", str(data)]
     command += [word for listener in listeners for word in ("--listen", listener)]
@@ -118,12 +133,7 @@ class Server:
 
     def settle(self) -> None:
         """Waits until the server is idle, so that deleting an earlier topic does not count towards the next load."""
-        deadline = time.monotonic() + SETTLE_TIMEOUT_S
-        while time.monotonic() < deadline:
-            before = self.cpu()
-            time.sleep(0.5)
-            if self.cpu() - before < 0.05:
-                return
+        settle([self.pid])
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> float:
         """Sends the signal and returns the seconds until the process has exited."""
@@ -235,31 +245,119 @@ class FreshBroker:
 
 
 class Nodes:
-    """Three combined broker and controller nodes. Both systems use the settings that `peers/kafka config` prints."""
+    """The processes of a cluster, "jackdaw" or "kafka", of any size. `directory` holds their properties and output.
 
-    def __init__(self, system: str, directory: Path, binary: str, settings: Sequence[str]) -> None:
-        self.directory, self.port = directory, free_ports()
+    `patience` is the seconds that a node may take for its startup or its shutdown.
+    """
+
+    def __init__(
+        self, name: str, directory: Path, binary: str, patience: float = TIMEOUT_S, kafka_version: str | None = None
+    ) -> None:
+        self.name = name
+        self.directory = directory
+        self.binary = binary
+        self.patience = patience
+        self.kafka_options = ["--version", kafka_version] if kafka_version else []
+        self.cluster_id = base64.urlsafe_b64encode(b"A" + os.urandom(15)).decode().rstrip("=")
         self.commands: dict[int, list[str]] = {}
-        directory.mkdir(parents=True, exist_ok=True)
-        cluster_id = base64.urlsafe_b64encode(b"A" + os.urandom(15)).decode().rstrip("=")
-        for node in (1, 2, 3):
-            config = directory / f"{node}.properties"
-            defaults = peer("config", str(directory), str(node), "3", str(self.port))
-            config.write_text(defaults + "".join(f"{setting}\n" for setting in settings))
-            if system == "kafka":
-                peer("run", "kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", str(config))
-                self.commands[node] = [PEER, "run", "kafka.Kafka", str(config)]
-            else:
-                self.commands[node] = [binary, "serve", "--config", str(config)]
+        # The nodes that were started, and not yet reaped.
+        self.processes: dict[int, subprocess.Popen[bytes]] = {}
 
-    def start(self, node: int) -> subprocess.Popen[bytes]:
+    def config(self, node: int) -> Path:
+        return self.directory / f"{node}.properties"
+
+    def log(self, node: int) -> Path:
+        """The standard output and the standard error of all runs of a node."""
+        return self.directory / f"{node}.log"
+
+    def log_ends(self) -> str:
+        logs = {node: self.log(node) for node in self.commands if self.log(node).exists()}
+        ends = {node: log.read_text(errors="replace")[-400:] for node, log in logs.items()}
+        return f"the logs of {self.name} end with {ends}"
+
+    def add(self, node: int, settings: Sequence[str], wrapper: Sequence[str] = ()) -> None:
+        """Configures a node. Of two settings with the same key, the later one applies.
+
+        `wrapper` is a command that runs the node, such as valgrind, env or nsenter.
+        """
+        self.directory.mkdir(parents=True, exist_ok=True)
+        config = str(self.config(node))
+        self.config(node).write_text("".join(f"{setting}\n" for setting in settings))
+        if self.name != "kafka":
+            self.commands[node] = [*wrapper, self.binary, "serve", "--config", config]
+            return
+        if not any(setting.startswith("zookeeper.connect=") for setting in settings):
+            peer("run", *self.kafka_options, "kafka.tools.StorageTool", "format", "-t", self.cluster_id, "-c", config)
+        self.commands[node] = [*wrapper, PEER, "run", *self.kafka_options, "kafka.Kafka", config]
+
+    def start_node(self, node: int) -> None:
         """Starts a node without waiting for it: a node is not ready until a majority runs."""
-        # The default heap of Kafka's own scripts. Jackdaw ignores the variable.
-        env = {**os.environ, "KAFKA_TOOL_HEAP": "1G"}
-        with (self.directory / f"{node}.log").open("ab") as log:
+        # The default heap of Kafka's own scripts. Jackdaw would warn of an unknown setting.
+        env = os.environ | ({"KAFKA_TOOL_HEAP": "1G"} if self.name == "kafka" else {})
+        with self.log(node).open("ab") as log:
             process = subprocess.Popen(self.commands[node], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env)
+        self.processes[node] = process
         RUNNING.add(process.pid)
-        return process
+
+    def start_all(self) -> None:
+        for node in self.commands:
+            self.start_node(node)
+
+    def wait_until_ready(self) -> None:
+        """Waits for the first startup of all nodes. It reads a line that only Jackdaw prints."""
+
+        def are_ready() -> bool:
+            self.check_running()
+            return all(b"ready: " in self.log(node).read_bytes() for node in self.processes)
+
+        wait_for("the nodes to be ready", are_ready, seconds=self.patience, pause=0.1, details=self.log_ends)
+
+    def exited(self) -> list[int]:
+        """The nodes that have exited, and were not reaped."""
+        return [node for node, process in self.processes.items() if process.poll() is not None]
+
+    def check_running(self) -> None:
+        if codes := {node: self.processes[node].returncode for node in self.exited()}:
+            raise RuntimeError(f"nodes have exited, with the codes {codes}; {self.log_ends()}")
+
+    def signal(self, node: int, how: int) -> float:
+        """Sends a signal to a node, and returns the monotonic time just before that."""
+        began = time.monotonic()
+        self.processes[node].send_signal(how)
+        return began
+
+    def reap(self, node: int) -> float:
+        """Waits until a node has exited, and returns the monotonic time."""
+        process = self.processes.pop(node)
+        try:
+            process.wait(self.patience)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            process.wait()
+            raise RuntimeError(f"{self.name} {node} did not exit within {self.patience} s") from None
+        finally:
+            RUNNING.discard(process.pid)
+        return time.monotonic()
+
+    def stop_node(self, node: int, how: int = SIGTERM) -> None:
+        self.signal(node, how)
+        self.reap(node)
+
+    def kill(self) -> None:
+        """Kills all nodes, and keeps their data."""
+        for node in list(self.processes):
+            self.stop_node(node, signal.SIGKILL)
+
+    def pids(self) -> list[int]:
+        return [process.pid for process in self.processes.values()]
+
+    def cpu(self) -> float:
+        """CPU seconds of all nodes together."""
+        return sum(map(cpu_seconds, self.pids()))
+
+    def memory(self, field: str = "RssAnon") -> int:
+        """Bytes of all nodes together; anonymous memory by default."""
+        return sum(memory(pid, field) for pid in self.pids())
 
 
 def peer(*arguments: str) -> str:

@@ -71,12 +71,6 @@ def say(text: str) -> None:
     print(f"{datetime.datetime.now():%H:%M:%S} {text}", file=sys.stderr, flush=True)
 
 
-def wait_for(path: Path) -> None:
-    say(f"waiting for {path}")
-    while not path.exists():
-        time.sleep(0.5)
-
-
 def build() -> str:
     say("building the release binary")
     subprocess.run(["cargo", "build", "--release", "-p", "jackdaw", "--quiet"], cwd=ROOT, check=True)

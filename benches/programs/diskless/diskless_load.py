@@ -2,7 +2,6 @@
 
 import json
 import re
-import struct
 import subprocess
 import threading
 import time
@@ -14,9 +13,8 @@ from typing import Any
 
 from cluster_nodes import IDS, Cluster
 from launcher import CONTROLLER_OFFSET, RUNNING
-from mirror_client import partition_count
 from runner import amount
-from tiered_client import PRODUCE, Topic
+from tiered_client import Topic
 
 PUT_MS, GET_MS = 100, 50
 RATE = amount(20e6, quick=1e6)
@@ -100,19 +98,20 @@ def paced_load(cluster: Cluster, name: str, partitions: int, batch: bytes) -> It
     interval = len(IDS) * BATCHES_PER_REQUEST * len(batch) / RATE
     start, stop = time.monotonic() + 0.2, threading.Event()
     completed: list[tuple[float, float]] = []
+    # By a node, and by the position of the first partition among those that it leads.
+    frames: dict[tuple[int, int], bytes] = {}
 
     def send(node: int, turn: int) -> None:
-        topic, led = Topic(cluster.port + node - 1, name), range(node - 1, partitions, len(IDS))
+        topic, led = Topic(cluster.address(node), name), range(node - 1, partitions, len(IDS))
         with closing(topic.connection):
             while not stop.wait((due := start + (turn + node / len(IDS)) * interval) - time.monotonic()):
-                chosen = [led[(turn * BATCHES_PER_REQUEST + at) % len(led)] for at in range(BATCHES_PER_REQUEST)]
-                entries = topic.entries([struct.pack(">ii", index, len(batch)) + batch for index in chosen])
-                response = topic.connection.call(PRODUCE, 3, struct.pack(">hhi", -1, -1, 30_000) + entries)
+                first = turn * BATCHES_PER_REQUEST % len(led)
+                if (node, first) not in frames:
+                    chosen = [led[(first + at) % len(led)] for at in range(BATCHES_PER_REQUEST)]
+                    frames[node, first] = topic.produce_frame(dict.fromkeys(chosen, batch))
+                response = topic.connection.exchange(frames[node, first])
                 completed.append((due, time.monotonic() - due))
-                for _ in range(partition_count(response)):
-                    index, error, _offset, _time = map(response.take, "ihqq")
-                    if error:
-                        raise RuntimeError(f"cannot produce to {name}-{index}: error {error}")
+                topic.connection.decode("Produce", response)
                 turn += CONNECTIONS_PER_BROKER
 
     with ThreadPoolExecutor(len(IDS) * CONNECTIONS_PER_BROKER) as threads:

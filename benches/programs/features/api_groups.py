@@ -6,7 +6,7 @@ from api_reads import entries, indexes
 from api_writes import api_step
 from dataset import SMALL, WIDE
 from messages import Fields, batch, produce_request
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 MEMBER_ID_REQUIRED, LEAVE, ACCEPT = 79, -1, 1
 COMPLETION, ABORT = "task transaction-markers: a commit on a wide topic", "command txn abort: a wide topic"
@@ -82,7 +82,7 @@ def share_records(stage: Stage) -> None:
         member["member_epoch"] = response.member_epoch
         return response.assignment and response.assignment.topic_partitions
 
-    wait_until(is_assigned, "an assignment")
+    wait_for("an assignment", is_assigned)
     session = {**group, "member_id": member["member_id"]}
     wanted = {"topic_id": data.ids[WIDE], "partitions": [{"partition_index": it} for it in range(data.topics[WIDE])]}
     limits = {"max_wait_ms": 5000, "min_bytes": 1, "max_bytes": 50 << 20, "max_records": 500, "batch_size": 500}
@@ -112,7 +112,8 @@ def add_request(stage: Stage, producer: Fields) -> Fields:
 
 
 def write_request(stage: Stage, producer: Fields) -> Fields:
-    records = batch(stage.data.records(), producer=(producer["producer_id"], producer["producer_epoch"]))
+    identity = producer["producer_id"], producer["producer_epoch"]
+    records = batch(stage.data.records(), producer=identity, sequence=0, is_transactional=True)
     request = produce_request({WIDE: dict.fromkeys(range(stage.data.topics[WIDE]), records)})
     return {**request, "transactional_id": producer["transactional_id"]}
 
@@ -151,7 +152,7 @@ def completion(stage: Stage) -> None:
 
     with stage.measure(COMPLETION):
         stage.connection.call("EndTxn", {**producer, "committed": True})
-        wait_until(is_complete, "a complete transaction", pause_s=0.002)
+        wait_for("a complete transaction", is_complete, pause=0.002)
     stage.count_as_growing(COMPLETION)
 
 

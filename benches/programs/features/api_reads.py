@@ -5,7 +5,7 @@ from typing import Any
 
 from dataset import GROUP, LONG, SMALL, SMALL_GROUP, TIMEOUT_MS, TOPIC, WIDE, Dataset
 from messages import Fields
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 ANY, MATCH, BROKER, GROUP_CONFIG, ELECTION_NOT_NEEDED = 1, 2, 4, 32, 84
 ONE = {SMALL: 1}
@@ -41,7 +41,7 @@ def fetch_step(name: str, fields: Callable[[Dataset], Fields]) -> Step:
         # A response omits the records that are not in the page cache, and the first one after a startup may omit more.
         for path in stage.directory.glob("**/*-[0-9]*/*.log"):
             path.read_bytes()
-        wait_until(lambda: has_records(stage.connection.call("Fetch", fields(stage.data))), "records")
+        wait_for("records", lambda: has_records(stage.connection.call("Fetch", fields(stage.data))))
         expect(has_records(stage.request(f"api {name}", fields(stage.data))), "records of every partition")
 
     return Step([f"api {name}"], run, on_kafka=True)

@@ -6,7 +6,7 @@ from contextlib import closing
 from api_reads import acl_filter, entries
 from dataset import LITERAL, SMALL, TIMEOUT_MS, TOPIC, acl, create_request, quota_request, scram_request
 from messages import Connection, batch, produce_request
-from stage import PASSWORD, Stage, Step, expect, wait_until
+from stage import PASSWORD, Stage, Step, expect, wait_for
 
 SET, CLIENT_METRICS = 0, 16
 
@@ -73,14 +73,14 @@ def features(stage: Stage) -> None:
 
 def tokens(stage: Stage) -> None:
     connection = Connection(stage.broker.addresses["SASL_PLAINTEXT"])
-    with closing(connection.socket):
+    with closing(connection):
         stage.request("api SaslHandshake", {"mechanism": "PLAIN"}, over=connection)
         stage.request("api SaslAuthenticate", {"auth_bytes": f"\0admin\0{PASSWORD}".encode()}, over=connection)
         owner = {"owner_principal_type": None, "owner_principal_name": None, "max_lifetime_ms": -1}
         hmac = stage.request("api CreateDelegationToken", owner, over=connection).hmac
-        wait_until(
-            lambda: hmac in [it.hmac for it in connection.call("DescribeDelegationToken", {"owners": None}).tokens],
+        wait_for(
             "the token",
+            lambda: hmac in [it.hmac for it in connection.call("DescribeDelegationToken", {"owners": None}).tokens],
         )
         stage.request("api DescribeDelegationToken", {"owners": None}, over=connection)
         stage.request("api RenewDelegationToken", {"hmac": hmac, "renew_period_ms": 60_000}, over=connection)

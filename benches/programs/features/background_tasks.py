@@ -4,7 +4,7 @@ import time
 
 from dataset import SEGMENT_MS, TOPIC
 from runner import amount
-from stage import Stage, Step, wait_until
+from stage import Stage, Step, wait_for
 
 IDLE = "task housekeeping: an idle broker"
 IDLE_S, ROUNDS_S = amount(10, quick=0.1), amount(3, quick=0.1)
@@ -56,7 +56,7 @@ def removal(task: str, settings: list[str], configs: dict[str, str]) -> Step:
         resource = {"resource_type": TOPIC, "resource_name": name, "configs": changes}
         with stage.measure(row, requests=1) as sample:
             stage.connection.call("IncrementalAlterConfigs", {"resources": [resource]})
-            wait_until(lambda: len(list(directory.glob("*.log"))) < count / 2, "fewer segments")
+            wait_for("fewer segments", lambda: len(list(directory.glob("*.log"))) < count / 2)
         sample.payload, sample.has_fixed_time = count, True
 
     return Step([row], run, repeatable=False)

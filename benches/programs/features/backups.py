@@ -11,7 +11,7 @@ from messages import Connection, Failure
 from mirrors import end_offsets
 from object_store import Store, object_store
 from side_stages import growing_command, series, side_stage, task_rows
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 BACKUPS = "task backups: the first backup of all partitions"
 CHECKPOINT = "task bucket: a checkpoint after a change of the metadata"
@@ -27,11 +27,11 @@ def upload_change(stage: Stage, store: Store, row: str, line: str, pattern: str)
     before = set(store.keys(pattern))
     with task_rows(stage, row, window_s=2):
         stage.command("", line)
-        wait_until(lambda: set(store.keys(pattern)) - before, "a new object", pause_s=0.5)
+        wait_for("a new object", lambda: set(store.keys(pattern)) - before, pause=0.5)
 
 
 def upload(stage: Stage, store: Store) -> None:
-    wait_until(lambda: store.keys("checkpoints/*") and store.keys("schemas/*"), "the first uploads")
+    wait_for("the first uploads", lambda: store.keys("checkpoints/*") and store.keys("schemas/*"))
     with task_rows(stage, BACKUPS):
         stage.command("", "config set --all-brokers log.remote.backup.enable=true --yes")
         store.await_partitions("*-backup/*.manifest", sum(stage.data.topics.values()))
@@ -53,7 +53,7 @@ def await_backup(stage: Stage, store: Store) -> None:
         except Failure:
             return False
 
-    wait_until(is_complete, "a complete backup", pause_s=0.25)
+    wait_for("a complete backup", is_complete, pause=0.25)
 
 
 def is_fenced(stage: Stage) -> bool:
@@ -67,9 +67,9 @@ def restoration(store: Store, directory: str) -> str:
 
 def undo(stage: Stage, store: Store) -> None:
     growing_command(stage, RESTORE, restoration(store, "unused"))
-    wait_until(lambda: is_fenced(stage), "a fenced cluster", pause_s=0.25)
+    wait_for("a fenced cluster", lambda: is_fenced(stage), pause=0.25)
     growing_command(stage, UNDO, f"cluster undo-restore --url {store.url} --config {store.config} --yes")
-    wait_until(lambda: not is_fenced(stage), "the original owner", pause_s=0.25)
+    wait_for("the original owner", lambda: not is_fenced(stage), pause=0.25)
     await_backup(stage, store)
 
 
@@ -87,7 +87,7 @@ def restore(stage: Stage, store: Store) -> None:
     shutil.rmtree(stage.directory / "data")
     stage.command("", restoration(store, "data"))
     stage.connection = Connection(stage.broker.start().address)
-    wait_until(lambda: end_offsets(stage.connection, frame) == ends, "all records", pause_s=0.1)
+    wait_for("all records", lambda: end_offsets(stage.connection, frame) == ends, pause=0.1)
     record_since_startup(stage, DOWNLOAD)
     stage.connect()
     expect(holds_deletions(stage), "an unconfirmed restore")
@@ -103,9 +103,9 @@ def take_over(stage: Stage, store: Store, row: str) -> None:
         return re.findall(f"`jackdaw (cluster {verb} [^`]+)`", stage.broker.log.read_bytes()[offset:].decode())
 
     restart_with(stage, store.settings)
-    wait_until(advice, f"the advice to run {verb}")
+    wait_for(f"the advice to run {verb}", advice)
     growing_command(stage, row, f"{advice()[0]} --config {store.config} --yes")
-    wait_until(lambda: not is_fenced(stage), "the new owner", pause_s=0.25)
+    wait_for("the new owner", lambda: not is_fenced(stage), pause=0.25)
 
 
 def run(main: Stage) -> None:

@@ -7,7 +7,7 @@ import signal
 import console_pages
 from cluster_stage import JOINER, POLL_S, ClusterStage
 from side_stages import growing_command, side_stage, task_rows
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 OBSERVER = "task metadata-fetcher: startup of a new broker until it is active"
 REASSIGN = "api AlterPartitionReassignments: a tenth of the partitions to another broker"
@@ -36,11 +36,11 @@ def fill(stage: ClusterStage, row: str = "") -> None:
     else:
         stage.connection.call("AlterPartitionReassignments", request)
     stage.await_reassignments()
-    wait_until(lambda: stage.isr_count(JOINER) >= len(moved), "replicas on the new broker", POLL_S)
+    wait_for("replicas on the new broker", lambda: stage.isr_count(JOINER) >= len(moved), pause=POLL_S)
 
 
 def await_empty(stage: ClusterStage) -> None:
-    wait_until(lambda: stage.isr_count(JOINER) == 0, "an empty broker", POLL_S)
+    wait_for("an empty broker", lambda: stage.isr_count(JOINER) == 0, pause=POLL_S)
 
 
 def is_cordoned(stage: ClusterStage) -> bool:
@@ -56,7 +56,7 @@ def replace_disk(stage: ClusterStage) -> None:
     stage.start_suspended(JOINER)
     with task_rows(stage, COPY_IDS):
         stage.nodes.signal(JOINER, signal.SIGCONT)
-        wait_until(lambda: stage.isr_count(JOINER) == count, "full ISRs", POLL_S)
+        wait_for("full ISRs", lambda: stage.isr_count(JOINER) == count, pause=POLL_S)
     expect(len(list(stage.data_directory(JOINER).glob("*/copy-id"))) >= count, "a copy id for each log")
 
 
@@ -65,7 +65,7 @@ def drain_by_command(stage: ClusterStage) -> None:
     await_empty(stage)
     expect(is_cordoned(stage), "a cordoned broker")
     stage.command(UNCORDON, f"broker uncordon {JOINER}")
-    wait_until(lambda: not is_cordoned(stage), "no cordoned broker")
+    wait_for("no cordoned broker", lambda: not is_cordoned(stage))
 
 
 def drain_by_console(stage: ClusterStage) -> None:
@@ -73,7 +73,7 @@ def drain_by_console(stage: ClusterStage) -> None:
         console_pages.submit(stage, route, route.replace("*", str(JOINER)), {"confirm": str(JOINER)})
         await_empty(stage)
     console_pages.stop(stage)
-    wait_until(lambda: not is_cordoned(stage), "no cordoned broker")
+    wait_for("no cordoned broker", lambda: not is_cordoned(stage))
 
 
 def drain_by_balancer(stage: ClusterStage) -> None:
@@ -97,12 +97,12 @@ def unregister(stage: ClusterStage) -> None:
 
     stage.stop_node(JOINER)
     stage.command(UNREGISTER, f"cluster unregister {JOINER} --yes")
-    wait_until(lambda: not is_registered(), "an unregistered broker")
+    wait_for("an unregistered broker", lambda: not is_registered())
     stage.start_node(JOINER)
     stage.await_broker(JOINER)
     stage.stop_node(JOINER)
     stage.request(REQUEST, {"broker_id": JOINER})
-    wait_until(lambda: not is_registered(), "an unregistered broker")
+    wait_for("an unregistered broker", lambda: not is_registered())
 
 
 def run(main: Stage) -> None:

@@ -52,7 +52,7 @@ def source(path: str) -> str:
 def apis(stage: Stage) -> Iterator[str]:
     """ApiVersions has no names, and omits some APIs. So the source's table counts, and must account for every key."""
     names = re.findall(r'row::<\w+>\("(\w+)"\)', source("broker/src/api.rs"))
-    expect(len(names) >= len(stage.connection.versions), "the source's table to have all APIs of the binary")
+    expect(len(names) >= len(stage.connection.offered), "the source's table to have all APIs of the binary")
     yield from names
 
 

@@ -15,7 +15,7 @@ from cluster_nodes import IDS, Cluster, rotated
 from dataset import TIMEOUT_MS, chunks
 from messages import Connection, batch, produce_request
 from side_stages import series
-from stage import Stage, wait_until
+from stage import Stage, wait_for
 
 JOINER = 4
 POLL_S = 0.1
@@ -72,18 +72,13 @@ class ClusterStage(Stage):
         return sum(self.values(name, label))
 
     def data_directory(self, node: int) -> Path:
-        return self.nodes.folder / str(node) / "data"
+        return self.nodes.directory / str(node) / "data"
 
     def start_node(self, node: int, *settings: str) -> None:
         """Does not wait for the node. The settings remain for its later startups."""
-        commands = self.nodes.nodes.commands
-        if node not in commands:
-            listener = f"PLAINTEXT://{self.nodes.address(node)}"
-            own = [f"node.id={node}", "process.roles=broker", f"log.dirs={self.data_directory(node)}"]
-            own += [f"listeners={listener}", f"advertised.listeners={listener}"]
-            own += [f"metrics.listener=127.0.0.1:{self.nodes.metrics_port(node)}"]
-            commands[node], settings = list(commands[1]), (*own, *settings)
-        commands[node] += [f"--override={it}" for it in settings]
+        if node not in self.nodes.commands:
+            self.nodes.add_broker(node)
+        self.nodes.override(node, settings)
         self.nodes.start_node(node)
 
     def start_suspended(self, node: int, *settings: str) -> None:
@@ -92,23 +87,22 @@ class ClusterStage(Stage):
         self.nodes.signal(node, signal.SIGSTOP)
 
     def stop_node(self, node: int, how: signal.Signals = signal.SIGTERM) -> None:
-        self.nodes.signal(node, how)
-        self.nodes.reap(node)
+        self.nodes.stop_node(node, how)
 
     @contextmanager
     def connection_to(self, node: int) -> Iterator[Connection]:
         connection = Connection(self.nodes.address(node))
-        with closing(connection.socket):
+        with closing(connection):
             yield connection
 
     def await_broker(self, node: int) -> None:
-        wait_until(lambda: node in self.active_brokers(), f"broker {node}")
+        wait_for(f"broker {node}", lambda: node in self.active_brokers())
 
     def active_brokers(self) -> list[int]:
         return [it.node_id for it in self.connection.call("Metadata", metadata([])).brokers]
 
     def partitions(self, topics: Iterable[str]) -> dict[Partition, tuple[int, tuple[int, ...]]]:
-        """The leader and the ISR of each partition. This decodes much faster than `Connection`, so it suits polls."""
+        """The leader and the ISR of each partition. Error codes are no failure, so it suits polls."""
         found = self.nodes.topics(list(topics), self.home).items()
         return {(name, index): (leader, isr) for name, (_, all_) in found for index, _, leader, isr, _ in all_}
 
@@ -133,7 +127,7 @@ class ClusterStage(Stage):
         for chunk in chunks(entries, 500):
             response = self.connection.call("CreateTopics", {"topics": chunk, "timeout_ms": TIMEOUT_MS})
             self.data.ids.update({topic.name: topic.topic_id for topic in response.topics})
-        wait_until(lambda: self.leader_count(topics) == sum(map(len, topics.values())), "leaders", POLL_S)
+        wait_for("leaders", lambda: self.leader_count(topics) == sum(map(len, topics.values())), pause=POLL_S)
 
     def write_request(self, partitions: Iterable[Partition], acks: int = -1) -> bytes:
         records = batch(self.data.records())
@@ -177,4 +171,6 @@ class ClusterStage(Stage):
 
     def await_reassignments(self) -> None:
         frame = self.connection.encode("ListPartitionReassignments", {"topics": None})
-        wait_until(lambda: not self.connection.retry("ListPartitionReassignments", frame).topics, "all moves", POLL_S)
+        wait_for(
+            "all moves", lambda: not self.connection.retry("ListPartitionReassignments", frame).topics, pause=POLL_S
+        )

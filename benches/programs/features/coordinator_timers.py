@@ -6,7 +6,7 @@ from api_groups import MEMBER_ID_REQUIRED
 from api_reads import entries, indexes
 from dataset import SMALL
 from side_stages import series, side_stage, task_rows, time_out_together
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 SESSIONS = "task group-coordinator: the sessions of many groups time out"
 TRANSACTIONS = "task transaction-coordinator: many transactions time out"
@@ -18,7 +18,7 @@ def expiry(stage: Stage, row: str, begin: Callable[[str, int], object], count_ac
     time_out_together(stage, begin)
     expect(count_active() == stage.data.sizes.groups, "no timeout before the row begins")
     with task_rows(stage, row, window_s=1):
-        wait_until(lambda: count_active() == 0, "all timeouts", pause_s=0.25)
+        wait_for("all timeouts", lambda: count_active() == 0, pause=0.25)
 
 
 def sessions(stage: Stage) -> None:
@@ -61,7 +61,7 @@ def pruning(stage: Stage) -> None:
     expect(stored() >= sum(topics.values()), "a record for each partition")
     with task_rows(stage, PRUNING, window_s=2):
         call("DeleteShareGroupOffsets", {**group, "topics": [{"topic_name": name} for name in topics]})
-    wait_until(lambda: stored() < sum(topics.values()), "fewer records", pause_s=0.25)
+    wait_for("fewer records", lambda: stored() < sum(topics.values()), pause=0.25)
 
 
 def run(main: Stage) -> None:

@@ -7,8 +7,8 @@ import time
 import console_pages
 from dataset import WIDE
 from launcher import cpu_seconds, free_ports, memory
-from messages import RETRIABLE, TIMEOUT_S, Connection, Failure, Rejected
-from stage import Stage, Step, expect, fetch, wait_until
+from messages import TIMEOUT_S, Connection, Failure, Rejected, Retriable
+from stage import Stage, Step, expect, fetch, wait_for
 from usage import Sample, bytes_read
 from web_routes import HEADERS
 
@@ -36,17 +36,18 @@ def has_schemas(stage: Stage) -> bool:
 def start_and_serve(stage: Stage, row: str) -> None:
     frame = stage.connection.encode("ListOffsets", stage.data.offsets_request(stage.data.topics, -1))
     stage.connection = Connection(stage.broker.start().address)
-    # Decoding takes long, so the sample precedes it, and a response with an error discards that.
-    while True:
+
+    def serve() -> object:
+        # Decoding takes long, so the sample precedes it, and a response with an error discards that.
         response = stage.connection.exchange(frame)
         record_since_startup(stage, row)
         try:
-            stage.connection.decode("ListOffsets", response)
-            return
-        except Rejected as error:
+            return stage.connection.decode("ListOffsets", response)
+        except Rejected:
             stage.samples[row, stage.system].pop()
-            if not error.codes <= RETRIABLE or time.monotonic() > stage.broker.started_at + TIMEOUT_S:
-                raise
+            raise
+
+    wait_for("every partition to respond", serve, seconds=TIMEOUT_S, pause=0, ignoring=Retriable)
 
 
 def startup(stage: Stage) -> None:
@@ -56,7 +57,7 @@ def startup(stage: Stage) -> None:
         start_and_serve(stage, PARTITIONS)
         expect(len(stage.connection.call("ListGroups", {}).groups) > len(stage.data.groups), "all groups")
         record_since_startup(stage, GROUPS)
-        wait_until(lambda: has_schemas(stage), "the last schema")
+        wait_for("the last schema", lambda: has_schemas(stage))
         record_since_startup(stage, SCHEMAS)
     finally:
         stage.connect()

@@ -5,7 +5,7 @@ from pathlib import Path
 from api_reads import indexes
 from dataset import WIDE
 from launcher import serve_command
-from stage import Stage, Step, wait_until
+from stage import Stage, Step, wait_for
 
 COMMAND, REQUEST = "command log-dir move: a wide topic", "api AlterReplicaLogDirs: a wide topic"
 TASK = "task log-mover: a wide topic"
@@ -28,7 +28,7 @@ def run(stage: Stage) -> None:
     stage.command(COMMAND, f"log-dir move {WIDE} --to {second} --yes")
     stage.request(REQUEST, {"dirs": [{"path": str(first), "topics": indexes(stage.data.wide, "name", "partitions")}]})
     with stage.measure(TASK, requests=0, has_begun=True):
-        wait_until(lambda: count_in(stage, first) == stage.data.topics[WIDE], "moved replicas", pause_s=0.1)
+        wait_for("moved replicas", lambda: count_in(stage, first) == stage.data.topics[WIDE], pause=0.1)
     for row in (COMMAND, TASK):
         stage.count_as_growing(row)
 

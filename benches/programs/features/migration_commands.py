@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from launcher import cpu_seconds, memory
 from messages import TIMEOUT_S, batch
 from runner import ROOT
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 IMPORT, BRIDGE = "command user import", "command zookeeper-bridge: until all topics are published"
 ZOOKEEPER = str(ROOT / "tests" / "clients" / "zookeeper")
@@ -60,7 +60,7 @@ def bridge(stage: Stage) -> None:
             process = subprocess.Popen(words, stdout=output, stderr=output, env=stage.environment())
             cleanup.enter_context(process)
             cleanup.callback(process.kill)
-            wait_until(lambda: re.search(r"\bready\b", log.read_text()), "the bridge to be ready")
+            wait_for("the bridge to be ready", lambda: re.search(r"\bready\b", log.read_text()))
             sample.client_cpu, sample.memory = cpu_seconds(process.pid), memory(process.pid, "VmHWM")
         expect(count_znodes(address) > sum(stage.data.topics.values()), "a znode for each partition")
     stage.count_as_growing(BRIDGE)

@@ -9,7 +9,7 @@ from launcher import Broker
 from messages import Connection
 from mirrors import end_offsets
 from side_stages import growing_command, side_stage, task_rows
-from stage import COMMON, Stage, Step, wait_until
+from stage import COMMON, Stage, Step, wait_for
 
 CREATION = [f"task {task}: until a new mirror has all topics" for task in ("mirror-sources", "mirror-poller")]
 RESUME = "task mirror-leaders: from a resume until all partitions have caught up"
@@ -23,7 +23,7 @@ def await_state(stage: Stage, address: str, state: str) -> None:
         topics = json.loads(stage.command("", f"mirror describe copy --json -b {address}", codes=(0, 1)))["topics"]
         return Counter(it["state"] for it in topics)[state]
 
-    wait_until(lambda: count() == len(stage.data.topics), f"the state {state}", pause_s=0.1)
+    wait_for(f"the state {state}", lambda: count() == len(stage.data.topics), pause=0.1)
 
 
 def fail_over_and_back(stage: Stage, standby: Connection, address: str) -> None:
@@ -32,11 +32,11 @@ def fail_over_and_back(stage: Stage, standby: Connection, address: str) -> None:
 
     def await_copy() -> None:
         total = end_offsets(stage.connection, frame)
-        wait_until(lambda: end_offsets(standby, frame) == total, "all records at the standby", pause_s=0.1)
+        wait_for("all records at the standby", lambda: end_offsets(standby, frame) == total, pause=0.1)
 
     with task_rows(stage, *CREATION):
         stage.command("", f"mirror create copy --from BROKER {TOPICS} --yes -b {address}")
-        wait_until(lambda: end_offsets(standby, frame) >= 0, "all topics at the standby", pause_s=0.1)
+        wait_for("all topics at the standby", lambda: end_offsets(standby, frame) >= 0, pause=0.1)
     await_copy()
     stage.command("", f"mirror pause copy --yes -b {address}")
     data.fill(stage.connection, data.topics)
@@ -50,7 +50,7 @@ def fail_over_and_back(stage: Stage, standby: Connection, address: str) -> None:
     stage.command("", f"mirror create copy --from {address} {TOPICS} --failback --yes")
     await_state(stage, stage.broker.address, "failed")
     growing_command(stage, REWIND, "mirror rewind copy --yes --timeout 2m")
-    wait_until(lambda: end_offsets(stage.connection, frame) == end_offsets(standby, frame), "equal logs", pause_s=0.1)
+    wait_for("equal logs", lambda: end_offsets(stage.connection, frame) == end_offsets(standby, frame), pause=0.1)
 
 
 def run(main: Stage) -> None:
@@ -58,7 +58,7 @@ def run(main: Stage) -> None:
         standby = Broker("jackdaw", stage.directory / "standby", stage.binary, COMMON).start()
         stage.other_brokers.append(standby)
         connection = Connection(standby.address)
-        with closing(connection.socket):
+        with closing(connection):
             fail_over_and_back(stage, connection, standby.address)
 
 

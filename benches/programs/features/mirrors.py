@@ -6,7 +6,7 @@ import console_pages
 from dataset import SMALL, WIDE, scram_request
 from launcher import Broker
 from messages import Connection, Rejected
-from stage import COMMON, Stage, Step, wait_until
+from stage import COMMON, Stage, Step, wait_for
 
 COPY = "task mirror-copier: the first copy of all partitions"
 # The arguments of each command, in the order in which they run.
@@ -42,8 +42,8 @@ def migrate(stage: Stage, target: Broker) -> None:
     connection.call("AlterUserScramCredentials", scram_request([it.user for it in users]))
     topics = f"--topics 'topic-*,{WIDE},{SMALL}' --groups 'group-*'"
     stage.command("command mirror create", f"mirror create copy --from BROKER {topics} --yes -b {target.address}")
-    with closing(connection.socket), stage.measure(COPY, requests=0, has_begun=True):
-        wait_until(lambda: end_offsets(connection, frame) == total, "all records at the target", pause_s=0.25)
+    with closing(connection), stage.measure(COPY, requests=0, has_begun=True):
+        wait_for("all records at the target", lambda: end_offsets(connection, frame) == total, pause=0.25)
     try:
         console_pages.start(stage, target.address)
         console_pages.get(stage, "/mirrors/detail", query="?name=copy")

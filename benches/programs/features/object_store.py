@@ -9,7 +9,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 from typing import IO, NamedTuple
 
-from stage import Stage, expect, wait_until
+from stage import Stage, expect, wait_for
 
 INTERVALS = ["remote.log.manager.task.interval.ms=500", "remote.log.checkpoint.interval.ms=1000"]
 
@@ -35,7 +35,7 @@ class Store(NamedTuple):
 
     def await_partitions(self, pattern: str, count: int) -> None:
         """Waits until so many directories have a key that matches."""
-        wait_until(lambda: len({it.rpartition("/")[0] for it in self.keys(pattern)}) >= count, pattern, pause_s=0.1)
+        wait_for(pattern, lambda: len({it.rpartition("/")[0] for it in self.keys(pattern)}) >= count, pause=0.1)
 
 
 @contextmanager

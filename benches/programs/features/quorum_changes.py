@@ -2,7 +2,6 @@
 
 import shutil
 import signal
-import struct
 import time
 import uuid
 from collections.abc import Callable, Sequence
@@ -13,7 +12,7 @@ from cluster_stage import POLL_S, ClusterStage
 from dataset import SMALL, TIMEOUT_MS
 from launcher import CONTROLLER_OFFSET
 from side_stages import growing_command, offline_command, side_stage, task_rows
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 SNAPSHOT = "task quorum-upkeep: a snapshot of the metadata every second"
 GROWTH = "task internal-topics: the group offsets lose two replicas and regain them"
@@ -29,7 +28,7 @@ ELECTIONS = [
     for task in ("log-reports", "log-elections")
 ]
 SNAPSHOTS = ["metadata.log.max.snapshot.interval.ms=1000", "broker.heartbeat.interval.ms=250"]
-OFFSETS, UNREGISTER_CONTROLLER = "__consumer_offsets", 94
+OFFSETS = "__consumer_offsets"
 
 
 def snapshots(stage: ClusterStage) -> None:
@@ -51,19 +50,21 @@ def grow_internal_topic(stage: ClusterStage) -> None:
     alone = {it: [leader] for it, (leader, _) in stage.partitions([OFFSETS]).items()}
     with task_rows(stage, GROWTH, window_s=2):
         call("AlterPartitionReassignments", stage.reassignment(alone))
-        wait_until(lambda: stage.metric("jackdaw_isr_removals_total", "reassignment"), "fewer replicas", POLL_S)
-        wait_until(lambda: all(len(isr) == 3 for _, isr in stage.partitions([OFFSETS]).values()), "replicas", POLL_S)
+        wait_for("fewer replicas", lambda: stage.metric("jackdaw_isr_removals_total", "reassignment"), pause=POLL_S)
+        wait_for(
+            "replicas", lambda: all(len(isr) == 3 for _, isr in stage.partitions([OFFSETS]).values()), pause=POLL_S
+        )
 
 
 def fail_over(stage: ClusterStage) -> None:
-    controller, log = stage.nodes.controller(), stage.nodes.folder / f"{stage.home}.log"
+    controller, log = stage.nodes.controller(), stage.nodes.directory / f"{stage.home}.log"
     expect(controller != stage.home, "the first active controller")
     elections = log.read_text().count("active controller elected")
     process = stage.nodes.processes.pop(controller)  # Its counters end with it.
     try:
         with task_rows(stage, *FAILOVER):
             process.kill()
-            wait_until(lambda: log.read_text().count("active controller elected") > elections, "an election", 0.005)
+            wait_for("an election", lambda: log.read_text().count("active controller elected") > elections, pause=0.005)
     finally:
         stage.nodes.processes[controller] = process
     stage.stop_node(controller, signal.SIGKILL)
@@ -81,23 +82,14 @@ def voters(stage: ClusterStage) -> dict[int, uuid.UUID]:
     return {it.replica_id: it.replica_directory_id for it in quorum.current_voters}
 
 
-def unregister_controller(stage: ClusterStage, node: int) -> None:
-    """Kafka's client jar has no definition of this request yet."""
-    request = struct.pack(">hhihxix", UNREGISTER_CONTROLLER, 0, 0, -1, node)
-    with stage.measure(UNREGISTER_API, requests=1):
-        response = stage.connection.exchange(struct.pack(">i", len(request)) + request)
-    (code,) = struct.unpack_from(">h", response, 9)
-    expect(code == 0, f"success instead of error {code}")
-
-
 def replace_metadata(stage: ClusterStage, node: int) -> None:
     """The node returns without metadata, so it has to copy all of it when it is added."""
     stage.stop_node(node, signal.SIGKILL)
     shutil.rmtree(stage.data_directory(node) / "quorum")
-    log = stage.nodes.folder / f"{node}.log"
+    log = stage.nodes.directory / f"{node}.log"
     log.unlink()
     stage.start_node(node)
-    wait_until(lambda: "controller listener started" in log.read_text(), "the controller listener")
+    wait_for("the controller listener", lambda: "controller listener started" in log.read_text())
 
 
 def change_voters(stage: ClusterStage) -> None:
@@ -111,7 +103,7 @@ def change_voters(stage: ClusterStage) -> None:
     voter = {"cluster_id": None, "voter_id": node, "voter_directory_id": voters(stage)[node]}
     stage.request(REMOVE_API, voter)
     expect(node not in voters(stage), "two voters")
-    unregister_controller(stage, node)
+    stage.request(UNREGISTER_API, {"controller_id": node})
     replace_metadata(stage, node)
     listeners = [{"name": "CONTROLLER", "host": "127.0.0.1", "port": port}]
     stage.request(ADD_API, {**voter, "voter_directory_id": None, "timeout_ms": TIMEOUT_MS, "listeners": listeners})
@@ -139,7 +131,7 @@ def recover(stage: ClusterStage) -> None:
     with task_rows(stage, *ELECTIONS):
         for node in others:
             stage.nodes.signal(node, signal.SIGCONT)
-        wait_until(lambda: stage.leader_count(topics) == sum(topics.values()), "leaders", POLL_S)
+        wait_for("leaders", lambda: stage.leader_count(topics) == sum(topics.values()), pause=POLL_S)
 
 
 def step(rows: list[str], parts: list[Callable[[ClusterStage], None]], settings: Sequence[str] = ()) -> Step:

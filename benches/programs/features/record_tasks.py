@@ -6,7 +6,7 @@ from contextlib import closing
 from dataset import SEGMENT_MS, WIDE
 from messages import Connection, batch, produce_request
 from side_stages import series, task_rows
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 WRITEBACK = "task writeback: a segment rolls in each partition of a wide topic"
 SKETCHES = "task key-sketches: a tenth of the segments"
@@ -31,7 +31,7 @@ def writeback(stage: Stage) -> None:
     expect(not any(it.exists() for it in files), "no flush before the row begins")
     with task_rows(stage, WRITEBACK):
         stage.connection.retry("Produce", roll)
-        wait_until(lambda: all(it.exists() for it in files), "flushed logs", pause_s=0.005)
+        wait_for("flushed logs", lambda: all(it.exists() for it in files), pause=0.005)
     stage.command("", f"topic delete {name} --yes --purge")
 
 
@@ -46,7 +46,7 @@ def sketches(stage: Stage) -> None:
     directory = stage.partition_directory(name)
     with task_rows(stage, SKETCHES, window_s=3):
         stage.command("", f"topic describe {name}")
-        wait_until(lambda: len(list(directory.glob("*.keys"))) >= count, "a sketch of each segment", pause_s=0.1)
+        wait_for("a sketch of each segment", lambda: len(list(directory.glob("*.keys"))) >= count, pause=0.1)
     stage.command("", f"topic delete {name} --yes --purge")
 
 
@@ -56,12 +56,12 @@ def hot_key(stage: Stage) -> None:
     stage.data.create(stage.connection, {name: stage.data.topics[WIDE]})
     connection = Connection(stage.broker.address)
     frame = connection.encode("Produce", produce_request({name: {0: batch([(b"key", b"value")] * 1000)}}, acks=1))
-    with closing(connection.socket):
+    with closing(connection):
         with task_rows(stage, HOT_KEY, window_s=2):
             for _ in range(30):
                 connection.retry("Produce", frame)
                 time.sleep(0.06)
-        wait_until(lambda: any(series(stage.metrics, "jackdaw_client_misuse", name)), "a finding", pause_s=0.25)
+        wait_for("a finding", lambda: any(series(stage.metrics, "jackdaw_client_misuse", name)), pause=0.25)
     stage.command("", f"topic delete {name} --yes --purge")
 
 

@@ -9,7 +9,7 @@ from api_reads import ELECTION_NOT_NEEDED, indexes
 from cluster_stage import JOINER, POLL_S, ClusterStage
 from dataset import TIMEOUT_MS
 from side_stages import side_stage, task_rows
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 DELAYS = "task commit-delays: an idle cluster"
 TIMES = ["task write-times: a cluster with one producer", "task write-time-commits: a cluster with one producer"]
@@ -43,7 +43,7 @@ def hanging(stage: ClusterStage, node: int) -> Iterator[None]:
 
 def idle(stage: ClusterStage) -> None:
     file = stage.data_directory(stage.home) / "last-write-time"
-    wait_until(file.exists, "a write time")
+    wait_for("a write time", file.exists)
     stored, committed = file.read_bytes(), stage.metric(METADATA_END)
     with task_rows(stage, DELAYS, *TIMES, window_s=2.5):
         pass
@@ -79,16 +79,16 @@ def stall(stage: ClusterStage) -> None:
     with hanging(stage, follower), task_rows(stage, STALLED, window_s=STALL_S):
         responses = stage.exchange(requests)
     stage.check_writes(responses)
-    wait_until(lambda: stage.isr_count(follower) == count, "full ISRs", POLL_S)
+    wait_for("full ISRs", lambda: stage.isr_count(follower) == count, pause=POLL_S)
     stage.command("", "config set --all-brokers replica.slow.removal.enable=false --yes")
     with hanging(stage, follower):
         stage.write(topics, acks=1)
         with task_rows(stage, LAG, window_s=1.5 * LAG_S):
-            wait_until(lambda: stage.isr_count(follower) == 0, "smaller ISRs", 5 * POLL_S)
+            wait_for("smaller ISRs", lambda: stage.isr_count(follower) == 0, pause=5 * POLL_S)
         expect(follower in stage.active_brokers(), "a follower that is not fenced")
         with task_rows(stage, REJOIN):
             stage.nodes.signal(follower, signal.SIGCONT)
-            wait_until(lambda: stage.isr_count(follower) == count, "full ISRs", POLL_S)
+            wait_for("full ISRs", lambda: stage.isr_count(follower) == count, pause=POLL_S)
 
 
 def followers(main: Stage) -> None:
@@ -106,7 +106,7 @@ def unreachable_leader(main: Stage) -> None:
         (name,) = stage.data.names("new", 1)
         with task_rows(stage, UNREACHABLE, window_s=4):
             stage.create({name: [[JOINER, stage.home, stage.spare]] * stage.data.sizes.topics})
-            wait_until(lambda: all(it != JOINER for it, _ in stage.partitions([name]).values()), "leaders", POLL_S)
+            wait_for("leaders", lambda: all(it != JOINER for it, _ in stage.partitions([name]).values()), pause=POLL_S)
         expect(stage.metric(REMOVALS, "unreachable"), "removals of an unreachable leader")
 
 

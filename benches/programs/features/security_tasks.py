@@ -11,7 +11,7 @@ from pathlib import Path
 
 from messages import Connection
 from side_stages import MARGIN_S, side_stage, task_rows, time_out_together
-from stage import PASSWORD, Stage, Step, expect, wait_until
+from stage import PASSWORD, Stage, Step, expect, wait_for
 
 CERTIFICATES = "task certificates: a new keystore"
 KEYS = "task signing-keys: a new set of keys"
@@ -50,7 +50,7 @@ def authenticates(connection: Connection, mechanism: str, credentials: str) -> b
 
 def accepts_token(stage: Stage, token: str) -> bool:
     connection = Connection(stage.broker.addresses["SASL_PLAINTEXT"])
-    with closing(connection.socket):
+    with closing(connection):
         return authenticates(connection, "OAUTHBEARER", f"n,,\1auth=Bearer {token}\1\1")
 
 
@@ -61,14 +61,14 @@ def renew_files(stage: Stage, keystore: Path, keys: Path) -> None:
     # The broker applies a file when two checks have found the same content.
     with task_rows(stage, CERTIFICATES, window_s=2 * WINDOW_S):
         replace(keystore, content)
-        wait_until(lambda: ssl.get_server_certificate(address).encode() in content, "the certificate", pause_s=1)
+        wait_for("the certificate", lambda: ssl.get_server_certificate(address).encode() in content, pause=1)
     published, now = key_set(content, names), int(time.time())
     claims = {"sub": "admin", "iss": "bench", "aud": "bench", "iat": now, "exp": now + 600}
     signed = ".".join(encoded(json.dumps(it).encode()) for it in ({"alg": "RS256", "kid": names[-1]}, claims))
     signature = encoded(openssl(f"dgst -sha256 -sign '{keystore}'", signed.encode()))
     with task_rows(stage, KEYS, window_s=WINDOW_S):
         replace(keys, published)
-        wait_until(lambda: accepts_token(stage, f"{signed}.{signature}"), "the keys", pause_s=1)
+        wait_for("the keys", lambda: accepts_token(stage, f"{signed}.{signature}"), pause=1)
 
 
 def expire_tokens(stage: Stage) -> None:
@@ -79,7 +79,7 @@ def expire_tokens(stage: Stage) -> None:
         request = {"owner_principal_type": None, "owner_principal_name": None, "max_lifetime_ms": lifetime_ms}
         tokens.append(connection.call("CreateDelegationToken", request).hmac)
 
-    with closing(connection.socket):
+    with closing(connection):
         time_out_together(stage, create)
         with task_rows(stage, TOKENS, window_s=WINDOW_S + MARGIN_S):
             pass

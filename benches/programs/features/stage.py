@@ -7,13 +7,15 @@ import shlex
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import waiting
 from bystander import Bystander
 from dataset import LONG, Dataset
-from launcher import Broker, Server, cpu_seconds, free_ports
+from launcher import Broker, Server, free_ports, settle
 from messages import TIMEOUT_S, Connection, Failure, Fields
 from runner import PEER, amount
 from usage import Counters, Sample, run_command
@@ -32,6 +34,8 @@ SETTINGS = [
     f'listener.name.sasl_plaintext.plain.sasl.jaas.config={JAAS} user_admin="{PASSWORD}";',
     f"delegation.token.secret.key={secrets.token_hex(16)}",
 ]
+
+wait_for = partial(waiting.wait_for, seconds=amount(TIMEOUT_S, quick=20))
 
 
 class Step(NamedTuple):
@@ -111,12 +115,7 @@ class Stage:
 
     def await_idle(self) -> None:
         """Keeps the aftermath of one operation out of the next one, unless it takes too long."""
-        deadline = time.monotonic() + amount(1, quick=0)
-        while time.monotonic() < deadline:
-            before = sum(map(cpu_seconds, self.broker_pids()))
-            time.sleep(0.01)
-            if sum(map(cpu_seconds, self.broker_pids())) - before < 0.001:
-                return
+        settle(self.broker_pids(), window_s=0.01, seconds=amount(1, quick=0))
 
     @contextmanager
     def measure(
@@ -214,10 +213,3 @@ def fetch(address: str, method: str, path: str, body: str | None = None, **heade
 def expect(condition: object, what: str) -> None:
     if not condition:
         raise Failure(f"expected {what}")
-
-
-def wait_until(condition: Callable[[], object], what: str, pause_s: float = 0.02) -> None:
-    deadline = time.monotonic() + amount(TIMEOUT_S, quick=20)
-    while not condition():
-        expect(time.monotonic() < deadline, f"{what} in time")
-        time.sleep(pause_s)

@@ -4,7 +4,7 @@ from cluster_stage import JOINER, POLL_S, ClusterStage
 from dataset import TOPIC, WIDE
 from object_store import Store, object_store
 from side_stages import side_stage, task_rows
-from stage import Stage, Step, expect, wait_until
+from stage import Stage, Step, expect, wait_for
 
 DISKLESS = "task diskless-uploads: a write with acks=all to all partitions"
 SWEEPER = "task diskless-sweeper: until the shared objects are deleted"
@@ -28,7 +28,7 @@ def diskless(stage: ClusterStage, store: Store) -> None:
         return stage.metric("jackdaw_diskless_downloads_total")
 
     stage.connection.retry("IncrementalAlterConfigs", configure(stage, {"diskless.enable": "true"}))
-    wait_until(writes_through_store, "downloads by followers")
+    wait_for("downloads by followers", writes_through_store)
     requests, before = stage.write_requests(stage.data.topics), stage.metric("jackdaw_diskless_downloaded_bytes_total")
     with task_rows(stage, DISKLESS):
         responses = stage.exchange(requests)
@@ -37,7 +37,7 @@ def diskless(stage: ClusterStage, store: Store) -> None:
     expect(downloaded > sum(map(len, requests.values())), "followers to download the records")
     expect(store.keys("diskless/*"), "shared objects")
     with task_rows(stage, SWEEPER, window_s=4):
-        wait_until(lambda: not store.keys("diskless/*"), "no shared objects", POLL_S)
+        wait_for("no shared objects", lambda: not store.keys("diskless/*"), pause=POLL_S)
 
 
 def tier(stage: ClusterStage, store: Store) -> None:
@@ -45,19 +45,19 @@ def tier(stage: ClusterStage, store: Store) -> None:
     with task_rows(stage, *UPLOADS):
         stage.connection.retry("IncrementalAlterConfigs", request)
         store.await_partitions("topics/*.manifest", total)
-        wait_until(lambda: sum(map(bool, stage.values("jackdaw_tiered_remote_bytes"))) == total, "commits", POLL_S)
+        wait_for("commits", lambda: sum(map(bool, stage.values("jackdaw_tiered_remote_bytes"))) == total, pause=POLL_S)
     expect("tiered" in stage.command(DESCRIBE, f"topic describe {WIDE}"), "the tiers of the topic")
     stage.connection.retry("IncrementalAlterConfigs", configure(stage, {"local.retention.ms": "1"}))
     stage.start_node(JOINER)
     stage.await_broker(JOINER)
-    wait_until(lambda: stage.metric("jackdaw_tiered_local_bytes") == 0, "no local records", 5 * POLL_S)
+    wait_for("no local records", lambda: stage.metric("jackdaw_tiered_local_bytes") == 0, pause=5 * POLL_S)
     moved = list(stage.partitions(stage.data.topics))[::10]
     request = stage.connection.encode(
         "AlterPartitionReassignments", stage.reassignment({it: [1, 2, 3, JOINER] for it in moved})
     )
     with task_rows(stage, REPLICAS):
         stage.connection.retry("AlterPartitionReassignments", request)
-        wait_until(lambda: stage.isr_count(JOINER) == len(moved), "new replicas", POLL_S)
+        wait_for("new replicas", lambda: stage.isr_count(JOINER) == len(moved), pause=POLL_S)
 
 
 def run(main: Stage) -> None:

@@ -12,6 +12,7 @@ from cluster_nodes import Cluster
 from cpu_usage import Sample, Usage
 from launcher import RUNNING
 from runner import PROGRAMS, amount, librdkafka_python
+from waiting import TimedOut, wait_for
 
 GROUPS, PRODUCERS = 10, 3
 PARTITIONS_PER_TOPIC = amount(30, quick=3)
@@ -100,15 +101,19 @@ class Load:
 
     def drain(self, timeout: float) -> int:
         """Waits until the groups have received every record that was sent. Returns how many deliveries are missing."""
-        deadline = time.monotonic() + timeout
-        while True:
+        missing = 0
+
+        def is_drained() -> bool:
+            nonlocal missing
             statuses = call_all(self.clients, "status")
             if errors := [error for status in statuses for error in status["errors"]]:
                 raise RuntimeError(f"a client failed: {errors[0]}")
             missing = self.sent * self.fan_out - sum(int(status.get("received", 0)) for status in statuses)
-            if missing <= 0 or time.monotonic() > deadline:
-                return max(0, missing)
-            time.sleep(0.1)
+            return missing <= 0
+
+        with suppress(TimedOut):
+            wait_for("all deliveries", is_drained, seconds=timeout, pause=0.1)
+        return max(0, missing)
 
     def measure(self, rate: int, seconds: float, observer: Callable[[], AbstractContextManager[object]]) -> Sample:
         """Offers `rate` records a second. `observer` is entered for the measured seconds.

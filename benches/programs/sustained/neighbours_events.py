@@ -191,7 +191,7 @@ def catch_up(site: Site) -> Result:
 
 def reassign(site: Site) -> Result:
     def assign(without: int | None) -> None:
-        client = Topic(site.cluster.port, HISTORY)
+        client = Topic(site.cluster.address(1), HISTORY)
         with closing(client.connection):
             for index in range(LARGE.partitions):
                 client.reassign([it for it in rotated(leader_of(index)) if it != without], index)
@@ -209,7 +209,7 @@ def reassign(site: Site) -> Result:
 def add_log_dir(site: Site, name: str) -> Path:
     """Restarts the node with a second log directory on its disk."""
     cluster = site.cluster
-    first, config = cluster.folder / str(NODE) / "data", cluster.folder / f"{NODE}.properties"
+    first, config = cluster.directory / str(NODE) / "data", cluster.directory / f"{NODE}.properties"
     site.stop_node(NODE)
     config.write_text(config.read_text().replace(f"log.dirs={first}", f"log.dirs={first},{first.with_name(name)}"))
     if cluster.name == "kafka":
@@ -253,7 +253,7 @@ def compaction(site: Site) -> Result:
 
 def upload(site: Site) -> Result:
     need_history(site)
-    store, ends = site.cluster.folder / STORE, site.offsets(HISTORY)
+    store, ends = site.cluster.directory / STORE, site.offsets(HISTORY)
 
     def start() -> None:
         site.cluster.configure(HISTORY, "remote.upload.max.age.ms", "1000")

@@ -9,14 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
-from cluster_nodes import IDS, Cluster
+from cluster_nodes import IDS, LATEST, Cluster
 from cpu_usage import Sample
 from launcher import TIMEOUT_S
 from neighbours_clients import Shape, Writer
 from node_disks import Counters
 from runner import amount
 from sustained_load import Clients, Load
-from tiered_client import LATEST, Topic
+from tiered_client import Topic
 
 QUIET_RATE = 1000
 # A window that ends with its event lasts at least this long, so that it has a p99.
@@ -117,7 +117,7 @@ class Site:
     def offsets(self, topic: str, timestamp: int = LATEST) -> dict[int, int]:
         found: dict[int, int] = {}
         for node in self.cluster.processes:
-            client = Topic(self.cluster.port + node - 1, topic)
+            client = Topic(self.cluster.address(node), topic)
             with closing(client.connection):
                 found |= client.offsets(self.shapes[topic].partitions, timestamp)
         return found
@@ -135,7 +135,7 @@ class Site:
         """Also those of a replica that is being moved."""
         while True:
             with suppress(FileNotFoundError):
-                return [it for node in nodes for it in self.cluster.folder.glob(f"{node}/{log_dir}/{topic}-*/*.log")]
+                return [it for node in nodes for it in self.cluster.directory.glob(f"{node}/{log_dir}/{topic}-*/*.log")]
 
     def evict(self, topic: str) -> None:
         """Drops the topic's clean pages from the page cache."""

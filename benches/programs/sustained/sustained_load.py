@@ -124,7 +124,7 @@ class Load:
         pid = self.clients.process.pid
         before, client, compiler = Usage.read(self.cluster, []), cpu_seconds(pid), compiler_seconds(pid)
         emulators = self.disks.cpu()
-        with control_loop(self.cluster.folder / "control") as control, stolen_time() as stolen:
+        with control_loop(self.cluster.directory / "control") as control, stolen_time() as stolen:
             if rate == PEAK:
                 sample = self.clients.call("flood", seconds, int(STEP_SHARE * self.capacity))
             else:
