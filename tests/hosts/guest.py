@@ -5,7 +5,12 @@ import subprocess
 import sys
 import time
 import traceback
+from functools import partial
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "benches/shared"))
+
+import waiting
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 PACKAGES = Path(os.environ["PACKAGES"])
@@ -13,22 +18,13 @@ PACKAGES = Path(os.environ["PACKAGES"])
 ADDRESS, HOST = "10.0.2.15", "10.0.2.2"
 
 failures = []
+wait_for = partial(waiting.wait_for, seconds=600, pause=1)
 
 
 def check(name, passed, details=""):
     if not passed:
         failures.append(name)
     print(f"ok hosts {name}" if passed else f"FAIL hosts {name}: {details}")
-
-
-def wait_for(what, condition, seconds=600):
-    """Polls until `condition` returns a true value, and returns that."""
-    deadline = time.monotonic() + seconds
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out after {seconds} s waiting for {what}")
-        time.sleep(1)
-    return value
 
 
 class Guest:

@@ -8,8 +8,14 @@ import re
 import secrets
 import ssl
 import subprocess
+import sys
 import threading
-import time
+from functools import partial
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "benches/shared"))
+
+import waiting
 
 PORT = 6443
 CONTROLLERS = (
@@ -17,15 +23,7 @@ CONTROLLERS = (
     "persistentvolume-binder"
 )
 
-
-def wait_for(what, condition, seconds=240):
-    """Polls until `condition` returns a true value, and returns that."""
-    deadline = time.monotonic() + seconds
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"timed out after {seconds} s waiting for {what}")
-        time.sleep(0.2)
-    return value
+wait_for = partial(waiting.wait_for, seconds=240, pause=0.2)
 
 
 def run(*command):

@@ -11,12 +11,20 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
+from functools import partial
 from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[2] / "benches/shared"))
+
+import waiting
+from launcher import Nodes
 
 NO_ERROR, SERVER_FAILURE, NO_SUCH_NAME, REFUSED = 0, 2, 3, 5
 REMOVED = "cannot resolve a name that no longer exists"
 ADDRESS = "127.0.0.2"
+
+wait_for = partial(waiting.wait_for, seconds=120)
 
 
 class Mocks:
@@ -53,13 +61,6 @@ class Mocks:
         wait_for("lookups", lambda: self.queries > queries + 16)
 
 
-def wait_for(what, probe):
-    deadline = time.monotonic() + 120
-    while not probe():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.02)
-
-
 def check(mocks, log):
     wait_for("a connection", lambda: mocks.connections > 0)
     for mocks.code in (SERVER_FAILURE, REFUSED, None):
@@ -88,19 +89,18 @@ def main(binary, scratch):
     for name, text in files.items():
         (scratch / name).write_text(text)
         subprocess.run(["mount", "--bind", scratch / name, f"/etc/{name}"], check=True)
-    mocks, log = Mocks(), scratch / "log"
+    mocks = Mocks()
     settings = ["node.id=2", "process.roles=broker", "controller.quorum.voters=1@controller.test:9093"]
-    command = [binary, "serve", "--listen=127.0.0.1:0", f"--data-dir={scratch}/data"]
-    with log.open("w") as output:
-        node = subprocess.Popen(command + [f"--override={it}" for it in settings], stdout=output, stderr=output)
+    nodes = Nodes("jackdaw", scratch, binary)
+    nodes.add(2, [*settings, "listeners=PLAINTEXT://127.0.0.1:0", f"log.dirs={scratch}/data"])
+    nodes.start_all()
     try:
-        check(mocks, log)
-    except AssertionError:
-        print(log.read_text()[-2000:], file=sys.stderr)
+        check(mocks, nodes.log(2))
+    except AssertionError, waiting.TimedOut:
+        print(nodes.log(2).read_text()[-2000:], file=sys.stderr)
         raise
     finally:
-        node.kill()
-        node.wait()
+        nodes.kill()
 
 
 if sys.argv[1] != "--inside":

@@ -5,48 +5,46 @@ encrypt: chooses a layer that is not offered. as-admin: sends another authorizat
 for=HOST: presents a ticket for the broker on that host.
 """
 
-import socket
-import struct
 import sys
+from pathlib import Path
 
 import gssapi
 
-METADATA, SASL_HANDSHAKE, SASL_AUTHENTICATE = 3, 17, 36
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[2] / "benches/shared"))
+
+from messages import Connection, framed
+
 port, options = int(sys.argv[1]), set(sys.argv[2:])
 is_raw = bool(options & {"raw", "v0"})
+VERSIONS = {"SaslHandshake": 0 if is_raw else 1, "SaslAuthenticate": 0, "Metadata": 0}
 
 
-def sized(data: bytes) -> bytes:
-    return struct.pack(">i", len(data)) + data
-
-
-class Connection:
+class Client:
     def __init__(self) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
-        self.input = self.socket.makefile("rb")
+        self.connection = Connection(f"127.0.0.1:{port}", VERSIONS, timeout=30, client_id=None)
         if "raw" not in options:
-            assert self.call(SASL_HANDSHAKE, 0 if is_raw else 1, b"\0\6GSSAPI")[:2] == b"\0\0"
+            assert self.call("SaslHandshake", {"mechanism": "GSSAPI"}).error_code == 0
 
-    def round_trip(self, frame: bytes) -> bytes:
-        self.socket.sendall(sized(frame))
-        size = self.input.read(4)
-        if not size:
+    def round_trip(self, frame: bytes) -> bytearray:
+        try:
+            return self.connection.exchange(frame)
+        except ConnectionError:
             sys.exit("closed")
-        return self.input.read(int.from_bytes(size, "big"))
 
-    def call(self, key: int, version: int, body: bytes) -> bytes:
-        response = self.round_trip(struct.pack(">hhih", key, version, 7, -1) + body)
-        assert response[:4] == b"\0\0\0\7", response
-        return response[4:]
+    def call(self, api: str, fields: dict):
+        frame = self.connection.encode(api, fields)
+        response = self.round_trip(frame)
+        assert response[:4] == frame[8:12], f"another correlation id: {response}"
+        return self.connection.parse(api, response)
 
     def exchange(self, token: bytes) -> bytes:
         if is_raw:
-            return self.round_trip(token)
-        response = self.call(SASL_AUTHENTICATE, 0, sized(token))
-        code, length = struct.unpack_from(">hh", response)
-        if code:
-            sys.exit(f"error {code}: {response[4 : 4 + length].decode()}")
-        return response[8 + max(length, 0) :]
+            return bytes(self.round_trip(framed(token)))
+        response = self.call("SaslAuthenticate", {"auth_bytes": token})
+        if response.error_code:
+            sys.exit(f"error {response.error_code}: {response.error_message}")
+        return response.auth_bytes
 
 
 flags = [gssapi.RequirementFlag.integrity]
@@ -57,16 +55,16 @@ service = gssapi.Name(f"kafka@{host}", gssapi.NameType.hostbased_service)
 context = gssapi.SecurityContext(name=service, usage="initiate", flags=flags)
 ticket = context.step()
 if "replay" in options:
-    Connection().exchange(ticket)
-connection = Connection()
-challenge = connection.exchange(ticket[:100] if "truncate" in options else ticket)
+    Client().exchange(ticket)
+client = Client()
+challenge = client.exchange(ticket[:100] if "truncate" in options else ticket)
 if not context.complete:
-    challenge = connection.exchange(context.step(challenge) or b"")
+    challenge = client.exchange(context.step(challenge) or b"")
 assert context.unwrap(challenge).message == b"\1\0\0\0"
 layer = b"\4\0\1\0" if "encrypt" in options else b"\1\0\0\0"
 choice = context.wrap(layer + (b"admin@JACKDAW.TEST" if "as-admin" in options else b""), False).message
 if is_raw:
-    connection.socket.sendall(sized(choice))
+    client.connection.send(framed(choice))
 else:
-    connection.exchange(choice)
-print("metadata:", connection.call(METADATA, 0, b"\0\0\0\0"))
+    client.exchange(choice)
+print("metadata:", [it.name for it in client.call("Metadata", {"topics": []}).topics])

@@ -25,13 +25,13 @@ class Group:
     def poll(self, member: Any) -> None:
         raise NotImplementedError
 
-    def poll_until(self, condition: Callable[[], bool], message: str) -> None:
+    def poll_for(self, what: str, condition: Callable[[], bool]) -> None:
         def polled() -> bool:
             for member in self.members:
                 self.poll(member)
             return condition()
 
-        wait_for(polled, message)
+        wait_for(what, polled)
 
     def produce(self, label: str) -> None:
         records = make_records(self.client, label, BATCH)
@@ -41,7 +41,7 @@ class Group:
     def transfer(self, label: str) -> None:
         """Produces a batch, and expects that the group then has processed every record of the topic once."""
         self.produce(label)
-        self.poll_until(lambda: self.processed >= self.sent, f"records are missing after the batch '{label}'")
+        self.poll_for(f"the records of the batch '{label}'", lambda: self.processed >= self.sent)
         repeated = self.processed - self.sent
         expect(not repeated, f"{len(repeated)} records were processed twice after the batch '{label}'")
 
@@ -128,7 +128,7 @@ def consumer_group(client: Any) -> None:
         group.join()
         group.transfer("alone")
         group.join()
-        group.poll_until(group.is_balanced, "two members do not share the partitions")
+        group.poll_for("two members to share the partitions", group.is_balanced)
         group.transfer("together")
         found = client.admin.describe_consumer_groups([group.name])[group.name].result()
         expect(
@@ -160,7 +160,7 @@ def share_group(client: Any) -> None:
             group.transfer(f"together-{len(group.sent)}")
             return len(group.served) == 2
 
-        wait_for(both_are_served, "the second member receives no records")
+        wait_for("records for the second member", both_are_served)
         group.leave()
         group.transfer("takeover")
         group.leave()

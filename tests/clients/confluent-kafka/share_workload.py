@@ -30,20 +30,24 @@ class ShareWorkload(Workload):
         members = [Member(self), Member(self)]
         producer = threading.Thread(target=self.produce, daemon=True)
         producer.start()
-        wait_for(lambda: all(member.served for member in members), "a member receives no records")
+        wait_for("records for every member", lambda: all(member.served for member in members))
         print("workload started", flush=True)
         sys.stdin.readline()
         members[0].consuming = False
         members.append(Member(self))
         sys.stdin.readline()
         with self.check("a member leaves, and a new one receives records"):
-            wait_for(lambda: members[-1].served, "it has none")
+            wait_for("its records", lambda: members[-1].served)
         self.producing = False
         producer.join()
         self.check_sends()
         with self.check("every acknowledged record is delivered, at its offset [INTEGRITY]"):
             # A member that could not reach its coordinator to leave keeps its partitions for 45 s, and locks last 30 s.
-            wait_for(lambda: self.delivered == self.acknowledged, "the delivered records differ", seconds=90)
+            wait_for(
+                "the delivery of exactly the acknowledged records",
+                lambda: self.delivered == self.acknowledged,
+                seconds=90,
+            )
         for member in members:
             member.consuming = False
             member.join()

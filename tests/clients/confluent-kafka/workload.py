@@ -35,11 +35,11 @@ class Workload(Checks):
         admin.create_topics([NewTopic(self.topic, PARTITIONS, 3)])[self.topic].result()
         members = [Member(self), Member(self)]
         share = PARTITIONS // 2
-        wait_for(lambda: all(len(m.assigned) == share for m in members), "two members do not share the partitions")
+        wait_for("two members to share the partitions", lambda: all(len(m.assigned) == share for m in members))
         changes = sum(m.changes for m in members)
         producer = threading.Thread(target=self.produce)
         producer.start()
-        wait_for(lambda: all(len(records) > 10 for records in self.read), "nothing is read")
+        wait_for("the first records", lambda: all(len(records) > 10 for records in self.read))
         print("workload started", flush=True)
         sys.stdin.readline()
         self.crashing = True
@@ -59,7 +59,7 @@ class Workload(Checks):
         self.check_sends()
         total = sum(map(len, self.acknowledged))
         with self.check("every acknowledged record is read once, in order, at its offset [INTEGRITY]"):
-            wait_for(lambda: sum(map(len, self.read)) >= total, f"not all of {total} are read")
+            wait_for(f"all {total} records", lambda: sum(map(len, self.read)) >= total)
             for p, records in enumerate(self.read):
                 expect(len(records) == self.sent[p], f"partition {p} has {len(records)} of {self.sent[p]}")
                 for n, (value, offset) in enumerate(records):

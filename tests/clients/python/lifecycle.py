@@ -11,12 +11,20 @@ import sys
 import threading
 import time
 from collections import namedtuple
+from functools import partial
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "benches/shared"))
+
+import waiting
 
 Record = namedtuple("Record", "partition offset key value headers timestamp")
 
 COUNT = 3000
 PARTITIONS = 3
 BASE_TIME = int(time.time() * 1000) - 3_600_000  # recent, or retention would remove the records
+
+wait_for = partial(waiting.wait_for, seconds=30, pause=0.05)
 
 
 class Checks:
@@ -43,13 +51,6 @@ class Checks:
 def expect(condition, message):
     if not condition:
         raise AssertionError(message)
-
-
-def wait_for(condition, message, seconds=30):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        expect(time.monotonic() < deadline, f"{message} (waited {seconds} s)")
-        time.sleep(0.05)
 
 
 def make_records(client, label, count=COUNT):
@@ -132,14 +133,14 @@ class Member(threading.Thread):
 def group_checks(client, checks, topic, group, sent):
     with checks.check("group of two, one leaves, the other takes over"):
         one, two = Member(client, group, topic), Member(client, group, topic)
-        wait_for(lambda: one.error or two.error or one.assigned and two.assigned and len(one.assigned | two.assigned) == PARTITIONS
-                 and not one.assigned & two.assigned, "two members do not share the partitions")
+        wait_for("two members to share the partitions", lambda: one.error or two.error or one.assigned and two.assigned and len(one.assigned | two.assigned) == PARTITIONS
+                 and not one.assigned & two.assigned)
         two.leave()
-        wait_for(lambda: one.error or len(one.assigned) == PARTITIONS, "the one left did not take over")
+        wait_for("the remaining member to take over", lambda: one.error or len(one.assigned) == PARTITIONS)
         # Whoever has read what is written now stands at the end of every partition.
         last = make_records(client, "last", 100)
         client.produce(topic, last, "none", "all")
-        wait_for(lambda: one.error or {r.value for r in one.records} >= {r.value for r in last}, "the group does not come to the end")
+        wait_for("the group to reach the end", lambda: one.error or {r.value for r in one.records} >= {r.value for r in last})
         seen, wanted = {r.value for r in one.records + two.records}, {r.value for r in sent + last}
         expect(seen == wanted, f"the group read {len(seen)} of {len(wanted)} records")
         one.leave()
@@ -147,7 +148,7 @@ def group_checks(client, checks, topic, group, sent):
         more = make_records(client, "more", 100)
         client.produce(topic, more, "none", "all")
         again = Member(client, group, topic)
-        wait_for(lambda: again.error or len(again.records) >= len(more), "the group did not read the new records")
+        wait_for("the group to read the new records", lambda: again.error or len(again.records) >= len(more))
         again.leave()
         old = [r for r in again.records if not r.value.startswith(b"more ")]
         expect(not old, f"{len(old)} records came again, the first from partition {old and old[0].partition} offset {old and old[0].offset}")
@@ -260,5 +261,5 @@ def run(name, client_class):
     if hasattr(client, "delete_topic"):
         with checks.check("delete the topic"):
             client.delete_topic(topic)
-            wait_for(lambda: not client.topic_exists(topic), "the topic is still there")
+            wait_for("the deletion of the topic", lambda: not client.topic_exists(topic))
     sys.exit(checks.failed)

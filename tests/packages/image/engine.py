@@ -8,22 +8,21 @@ import secrets
 import shlex
 import signal
 import subprocess
+import sys
 import tempfile
-import time
+from functools import partial
 from pathlib import Path
 from string import Template
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / "benches/shared"))
+
+import waiting
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 PATIENCE = 60
 WITHOUT_EFFECT = ("#", "FROM ", "EXPOSE ", "STOPSIGNAL ", "RUN apt-get ", "COPY copy-utilities ")
 
-
-def wait_for(what, probe):
-    deadline = time.monotonic() + PATIENCE
-    while not (result := probe()):
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.02)
-    return result
+wait_for = partial(waiting.wait_for, seconds=PATIENCE)
 
 
 class Image:

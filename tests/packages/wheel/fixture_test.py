@@ -4,11 +4,11 @@ import json
 import os
 import subprocess
 import sys
-import time
 import urllib.request
 
 import jackdaw_broker
 import pytest
+from waiting import wait_for
 
 
 def run(*arguments):
@@ -70,7 +70,4 @@ def test_the_broker_stops_when_the_test_run_is_killed(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     program = "import jackdaw_broker, os\nwith jackdaw_broker.start(): os.kill(os.getpid(), 9)"
     assert subprocess.run([sys.executable, "-c", program]).returncode == -9  # noqa: PLW1510
-    deadline = time.monotonic() + 60
-    while os.listdir(tmp_path):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    wait_for("the deletion of the data", lambda: not os.listdir(tmp_path))
