@@ -1,11 +1,12 @@
 """For scenarios that slow single nodes: a network namespace for each, and a library that delays its syncs."""
 
 import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+# The pause between the polls of a condition.
+POLL_S = 0.3
 SHIM = r"""
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -22,20 +23,12 @@ int fdatasync(int fd) { return delayed(SYS_fdatasync, fd); }
 """
 
 
-class Failure(Exception):
+class Failure(RuntimeError):
     """A row cannot continue."""
 
 
 def shell(script: str) -> None:
     subprocess.run(["sh", "-ec", script], check=True)
-
-
-def wait_until(what: str, check: Callable[[], object], seconds: float = 60) -> None:
-    deadline = time.monotonic() + seconds
-    while not check():
-        if time.monotonic() > deadline:
-            raise Failure(f"waited {seconds} s until {what}")
-        time.sleep(0.3)
 
 
 @contextmanager
@@ -61,3 +54,14 @@ def create_network(scratch: Path, hosts: dict[int, str], cleanup: ExitStack) -> 
             ip address add {router}/24 dev node{node}; ip link set node{node} up
             nsenter --net={namespace} sh -ec 'ip link set lo up; ip link set eth0 up
                 ip address add {host}/24 dev eth0; ip route add default via {router}'""")
+
+
+def wrapper(scratch: Path, node: int, delay_file: Path) -> list[str]:
+    """Runs a node in its namespace, with syncs that `delay_file` delays."""
+    return [
+        "nsenter",
+        f"--net={scratch}/net-{node}",
+        "env",
+        f"LD_PRELOAD={scratch}/shim.so",
+        f"SYNC_DELAY={delay_file}",
+    ]

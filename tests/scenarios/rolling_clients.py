@@ -25,8 +25,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from node_faults import Failure, wait_until
-from rolling_clusters import ROOT, TIMEOUT, Cluster, Position, Processes
+from node_faults import POLL_S
+from rolling_clusters import TIMEOUT, Cluster, Position, Run
+from runner import ROOT
+from waiting import wait_for
 
 TOPICS = ["orders", "payments"]
 PARTITIONS = 3
@@ -72,7 +74,7 @@ class Instance:
 class Library:
     """The process of a client library."""
 
-    def __init__(self, processes: Processes, name: str, *command: object) -> None:
+    def __init__(self, processes: Run, name: str, *command: object) -> None:
         self.name, self.log, self.lock = name, processes.log, threading.Lock()
         self.process = processes.spawn(name, *command, is_piped=True)
         self.instances: dict[str, Instance] = {}
@@ -105,7 +107,7 @@ class Library:
             instance.active_at = now
 
 
-def start_libraries(processes: Processes, scratch: Path) -> list[Library]:
+def start_libraries(processes: Run, scratch: Path) -> list[Library]:
     """Java, librdkafka, franz-go and sarama."""
     jars = Path(os.environ.get("CLIENTS_HOME") or Path.home() / ".cache/clients") / "streams-and-connect-4.3.1/jars/*"
     java = ["java", "-Xmx384M", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-cp", jars]
@@ -148,22 +150,24 @@ class Application:
             self.library.send("kill", instance.name)
             if not may_kill:
                 self.unclosed.append(instance.name)
-        self.wait_until(f"{instance.name} has stopped", instance.stopped.is_set)
+        self.wait_for(f"{instance.name} to stop", instance.stopped.is_set)
         self.instances.remove(instance)
 
     def stop(self) -> None:
         for instance in list(self.instances):
             self.stop_instance(instance)
 
-    def wait_until(self, what: str, check: Callable[[], object]) -> None:
-        try:
-            wait_until(what, check, TIMEOUT)
-        except Failure as failure:
-            raise Failure(f"{self.name}: {failure}; its last errors: {self.errors[-3:]}") from None
+    def wait_for(self, what: str, condition: Callable[[], object]) -> None:
+        def last_errors() -> str:
+            return f"the last errors of {self.name}: {self.errors[-3:]}"
+
+        wait_for(what, condition, seconds=TIMEOUT, pause=POLL_S, details=last_errors)
 
     def wait_until_active(self, *instances: Instance) -> None:
         now, chosen = time.time(), instances or self.instances
-        self.wait_until(f"{[it.name for it in chosen]} make progress", lambda: all(it.active_at > now for it in chosen))
+        self.wait_for(
+            f"{[it.name for it in chosen]} to make progress", lambda: all(it.active_at > now for it in chosen)
+        )
 
     @contextmanager
     def disturbed(self) -> Iterator[None]:
@@ -195,7 +199,7 @@ class Producer(Application):
             partitions = {it.position[:2] for it in self.acks[first:] if it.value.sent_at > now}
             return len(partitions) == len(self.topics) * PARTITIONS
 
-        self.wait_until("each partition acknowledges a record", have_all_acknowledged)
+        self.wait_for("an acknowledgement from each partition", have_all_acknowledged)
 
 
 class Consumer(Application):

@@ -9,21 +9,23 @@ import signal
 import subprocess
 import time
 from asyncio import StreamReader, StreamWriter
-from contextlib import ExitStack, closing, suppress
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-from node_faults import Failure, wait_until
+from launcher import Nodes
+from node_faults import POLL_S, Failure
+from processes import Processes
+from runner import PEER
+from waiting import wait_for
 
-ROOT = Path(__file__).resolve().parents[2]
-KAFKA = ROOT / "benches/peers/kafka"
-CLUSTER_ID = "rollingMigrationKafkaA"
 NODES = (1, 2, 3)
 # Above the port of a Kafka broker; `rolling-migration` configures these.
 MIRROR_LISTENER, PROXY, ADMIN_LISTENER = 10, 20, 30
 PRODUCE, LIST_OFFSETS = 0, 2
 TIMEOUT = 180
+SMALL_HEAP = ["env", "KAFKA_TOOL_HEAP=384M"]
 
 # A topic, a partition and an offset.
 Position = tuple[str, int, int]
@@ -33,24 +35,12 @@ def addresses(first_port: int) -> str:
     return ",".join(f"127.0.0.1:{first_port + node - 1}" for node in NODES)
 
 
-class Processes(ExitStack):
-    """Starts processes with their output in a log, and kills them at the end."""
+class Run(Processes):
+    """The processes and the logs of one run."""
 
     def __init__(self, logs: Path) -> None:
-        super().__init__()
-        self.logs = logs
+        super().__init__(logs)
         self.timeline = os.open(logs / "timeline.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
-
-    def spawn(self, name: str, *command: object, is_piped: bool = False) -> subprocess.Popen[str]:
-        environment = os.environ | {"JDK_JAVA_OPTIONS": "-XX:TieredStopAtLevel=1"}
-        with open(self.logs / f"{name}.log", "a") as log:
-            stdin, stdout = (subprocess.PIPE, subprocess.PIPE) if is_piped else (subprocess.DEVNULL, log)
-            process = subprocess.Popen(
-                list(map(str, command)), stdin=stdin, stdout=stdout, stderr=log, text=True, env=environment
-            )
-        self.callback(process.wait)
-        self.callback(process.kill)
-        return process
 
     def log(self, *lines: str) -> None:
         """Adds to the timeline of the steps, the commands and the clients' events."""
@@ -62,17 +52,14 @@ class Processes(ExitStack):
 class Cluster:
     """Three nodes, which the `jackdaw` command administers."""
 
-    def __init__(self, name: str, processes: Processes, bootstrap: str, admin_options: list[str]) -> None:
-        self.name, self.processes, self.bootstrap, self.admin_options = name, processes, bootstrap, admin_options
-        self.nodes: dict[int, subprocess.Popen[str]] = {}
-
-    def start_node(self, node: int) -> None:
-        raise NotImplementedError
+    def __init__(self, nodes: Nodes, processes: Run, bootstrap: str, admin_options: list[str]) -> None:
+        self.nodes, self.processes, self.bootstrap, self.admin_options = nodes, processes, bootstrap, admin_options
+        self.name = nodes.name.capitalize()
+        processes.callback(nodes.kill)
 
     def kill_node(self, node: int) -> None:
         self.processes.log(f"killing {self.name} {node}")
-        self.nodes[node].kill()
-        self.nodes[node].wait()
+        self.nodes.stop_node(node, signal.SIGKILL)
 
     def attempt(self, arguments: str) -> subprocess.CompletedProcess[str]:
         command = [os.environ["JACKDAW_BIN"], *shlex.split(arguments), *self.admin_options]
@@ -113,9 +100,7 @@ class Cluster:
 
     def wait_for_full_isrs(self) -> None:
         def are_full() -> bool:
-            for node, process in self.nodes.items():
-                if process.poll() is not None:
-                    raise Failure(f"{self.name} {node} exited with {process.returncode}")
+            self.nodes.check_running()
             time.sleep(1)
             result = self.attempt("topic describe '*' __consumer_offsets --json")
             topics = json.loads(result.stdout) if result.returncode == 0 else []
@@ -123,53 +108,45 @@ class Cluster:
                 len(it["in_sync"]) == len(NODES) for topic in topics for it in topic["partitions"]
             )
 
-        wait_until(f"the ISRs of {self.name} are full", are_full, TIMEOUT)
+        wait_for(f"full ISRs in {self.name}", are_full, seconds=TIMEOUT, pause=POLL_S)
 
 
 class Kafka(Cluster):
-    def __init__(self, processes: Processes, scratch: Path, version: str, port: int) -> None:
+    def __init__(self, processes: Run, scratch: Path, version: str, port: int) -> None:
         options = ["-b", addresses(port + ADMIN_LISTENER), "--command-config", f"{scratch}/admin.properties"]
-        super().__init__("Kafka", processes, addresses(port), options)
-        self.scratch, self.java = scratch, ["env", "KAFKA_TOOL_HEAP=384M", KAFKA, "run", "--version", version]
+        nodes = Nodes("kafka", processes.directory / "kafka", os.environ["JACKDAW_BIN"], TIMEOUT, version)
+        super().__init__(nodes, processes, addresses(port), options)
+        self.scratch = scratch
         self.has_zookeeper = version.startswith(("2.", "3."))
 
     def start(self) -> None:
         if self.has_zookeeper:
             main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-            self.processes.spawn("zookeeper", *self.java, main, self.scratch / "zookeeper.properties")
-        for node in () if self.has_zookeeper else NODES:
-            options = ["format", "-t", CLUSTER_ID, "-c", self.scratch / f"kafka-{node}.properties"]
-            if self.processes.spawn(f"kafka-{node}", *self.java, "kafka.tools.StorageTool", *options).wait():
-                raise Failure(f"cannot format the log directory of Kafka {node}")
+            java = [*SMALL_HEAP, PEER, "run", *self.nodes.kafka_options]
+            self.processes.spawn("zookeeper", *java, main, self.scratch / "zookeeper.properties")
         for node in NODES:
-            self.start_node(node)
+            self.nodes.add(node, (self.scratch / f"kafka-{node}.properties").read_text().splitlines(), SMALL_HEAP)
+        self.nodes.start_all()
 
         def have_registered() -> bool:
             time.sleep(2)
             result = self.attempt("broker list --json")
             return result.returncode == 0 and len(json.loads(result.stdout)) == len(NODES)
 
-        wait_until("Kafka's brokers have registered", have_registered, TIMEOUT)
-
-    def start_node(self, node: int) -> None:
-        properties = self.scratch / f"kafka-{node}.properties"
-        self.nodes[node] = self.processes.spawn(f"kafka-{node}", *self.java, "kafka.Kafka", properties)
+        wait_for("Kafka's brokers to register", have_registered, seconds=TIMEOUT, pause=POLL_S)
 
 
 class Jackdaw(Cluster):
-    def __init__(self, processes: Processes, scratch: Path, bootstrap: str) -> None:
-        super().__init__("Jackdaw", processes, bootstrap, ["-b", bootstrap])
+    def __init__(self, processes: Run, scratch: Path, bootstrap: str) -> None:
+        nodes = Nodes("jackdaw", processes.directory / "jackdaw", os.environ["JACKDAW_BIN"], TIMEOUT)
+        super().__init__(nodes, processes, bootstrap, ["-b", bootstrap])
         self.scratch = scratch
 
     def start(self) -> None:
         for node in NODES:
-            self.start_node(node)
-        logs = [self.processes.logs / f"node-{node}.log" for node in NODES]
-        wait_until("the nodes are ready", lambda: all("ready: " in it.read_text() for it in logs), TIMEOUT)
-
-    def start_node(self, node: int) -> None:
-        command = [os.environ["JACKDAW_BIN"], "serve", "--config", self.scratch / f"{node}.properties"]
-        self.nodes[node] = self.processes.spawn(f"node-{node}", *command)
+            self.nodes.add(node, (self.scratch / f"{node}.properties").read_text().splitlines())
+        self.nodes.start_all()
+        self.nodes.wait_until_ready()
 
 
 class Proxy:
@@ -188,7 +165,7 @@ class Proxy:
     def drop_responses(self, count: int, closes: bool) -> None:
         """Drops the next Produce responses. Each one's connection is closed, or stays open and silent."""
         self.closes.value, self.drops.value = closes, count
-        wait_until("the responses are dropped", lambda: not self.drops.value, TIMEOUT)
+        wait_for("the responses to be dropped", lambda: not self.drops.value, seconds=TIMEOUT, pause=POLL_S)
 
     async def serve(self, port: int) -> None:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)

@@ -13,11 +13,13 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-from node_faults import Failure, wait_until
+sys.path.append(str(Path(__file__).resolve().parents[2] / "benches/shared"))
+
+from node_faults import POLL_S, Failure
 from rolling_clients import (
     PARTITIONS,
     TOPICS,
@@ -30,7 +32,8 @@ from rolling_clients import (
     Value,
     start_libraries,
 )
-from rolling_clusters import NODES, TIMEOUT, Cluster, Jackdaw, Kafka, Position, Processes, Proxy
+from rolling_clusters import NODES, TIMEOUT, Cluster, Jackdaw, Kafka, Position, Proxy, Run
+from waiting import TimedOut, wait_for
 
 MAX_PAUSE = 2
 QUIET = "--quiet 5s"
@@ -62,7 +65,7 @@ def names(word: str, text: str) -> bool:
 
 
 class Migration:
-    def __init__(self, processes: Processes, scratch: Path, version: str, port: int, bootstrap: str, seed: int) -> None:
+    def __init__(self, processes: Run, scratch: Path, version: str, port: int, bootstrap: str, seed: int) -> None:
         self.processes, self.scratch, self.random, self.has_failed = processes, scratch, random.Random(seed), False
         self.kafka, self.jackdaw = Kafka(processes, scratch, version, port), Jackdaw(processes, scratch, bootstrap)
         self.proxy = Proxy(port)
@@ -139,7 +142,7 @@ class Migration:
             return application.catch_up()
         self.producers[0].catch_up()
         acks = sorted(self.acks())
-        application.wait_until("it has processed the latest records", partial(application.has_processed, acks))
+        application.wait_for("the latest records to be processed", partial(application.has_processed, acks))
 
     def catch_up_all(self) -> None:
         concurrently(partial(self.catch_up, it) for it in self.producers)
@@ -184,13 +187,13 @@ class Migration:
             lag = self.jackdaw.query("mirror describe old")["lag"]
             return lag is not None and lag < 50
 
-        wait_until("the mirror has caught up", has_caught_up, TIMEOUT)
+        wait_for("the mirror to catch up", has_caught_up, seconds=TIMEOUT, pause=POLL_S)
 
     def check_rejection(self, when: str) -> None:
         producer = self.rejected_producer
         producer.errors.clear()
         producer.start_instance(self.jackdaw)
-        producer.wait_until("it has six results", lambda: len(producer.errors) + len(producer.acks) >= 6)
+        producer.wait_for("six results", lambda: len(producer.errors) + len(producer.acks) >= 6)
         producer.stop()
         others = [it for it in producer.errors if "POLICY_VIOLATION" not in it.text]
         self.check(f"{when}, Produce gets POLICY_VIOLATION", others + producer.acks)
@@ -262,12 +265,12 @@ class Migration:
             at_source = self.kafka.committed_offsets(consumer.name)
             return all(at_source.get(partition, 0) >= offset for partition, offset in committed.items())
 
-        consumer.wait_until("its commits are copied back", are_copied_back)
+        consumer.wait_for("the commits to be copied back", are_copied_back)
         olds, started = list(consumer.instances), time.time()
         with consumer.disturbed():
             for old in olds:
                 consumer.wait_until_active(consumer.start_instance(self.kafka))
-                consumer.wait_until("the source wins", lambda: all(time.time() - it.active_at > 5 for it in olds))
+                consumer.wait_for("the source to win", lambda: all(time.time() - it.active_at > 5 for it in olds))
                 # In the classic protocol, franz-go and Streams close only after their join, which is held here.
                 consumer.stop_instance(old, may_kill=consumer.name in ("franz-go-classic", "count-classic"))
             self.catch_up(consumer)
@@ -303,7 +306,7 @@ class Migration:
     def recover(self, cluster: Cluster, node: int) -> None:
         """Restarts a killed node, once the applications work without it."""
         self.catch_up_all()
-        cluster.start_node(node)
+        cluster.nodes.start_node(node)
         cluster.wait_for_full_isrs()
         cluster.run("topic elect --yes")
 
@@ -353,7 +356,7 @@ class Migration:
             time.sleep(1)
             return self.jackdaw.succeeds(f"mirror check old {arguments} {QUIET} {self.as_admin}")
 
-        wait_until(f"`mirror check old {arguments}` succeeds", is_ready, 60)
+        wait_for(f"`mirror check old {arguments}` to succeed", is_ready, pause=POLL_S)
 
     def topics_except(self, state: str) -> list[str]:
         return [it["name"] for it in self.jackdaw.query("mirror describe old")["topics"] if it["state"] != state]
@@ -375,8 +378,7 @@ class Migration:
             # The promotion reads the source's end offsets while it delays the writes. This makes it slow enough to hit.
             self.proxy.list_offsets_delay.value = 1
             command = in_background(partial(self.jackdaw.attempt, promote))
-            while not command.done() and not are_writes_delayed():
-                time.sleep(0.05)
+            wait_for("delayed writes", lambda: command.done() or are_writes_delayed(), seconds=2 * TIMEOUT, pause=0.05)
             if command.done():
                 raise Failure(f"the promotion ended before it delayed a write: {command.result()}")
             self.jackdaw.kill_node(node)
@@ -460,9 +462,8 @@ class Migration:
         self.ok("the applications continue without Kafka and the mirror")
         concurrently(it.stop for it in self.producers)
         records = self.check_records("Jackdaw", self.jackdaw)
-        deadline = time.monotonic() + 30
-        while time.monotonic() < deadline and any(it.skipped(records) for it in self.consumers):
-            time.sleep(1)
+        with suppress(TimedOut):
+            wait_for("all records", lambda: not any(it.skipped(records) for it in self.consumers), seconds=30, pause=1)
 
         for producer in self.producers:
             self.check_producer(producer, records)
@@ -473,7 +474,7 @@ class Migration:
         self.check("the applications get errors only in faults and rollbacks", errors)
         stopped = [*self.applications, self.forgotten_producer, self.forgotten_group, self.rejected_producer]
         self.check("the stopped instances close", [name for it in stopped for name in it.unclosed])
-        logs = self.processes.logs.glob("node-*.log")
+        logs = map(self.jackdaw.nodes.log, NODES)
         self.check("no node panicked", [it.name for it in logs if "panicked" in it.read_text()])
 
 
@@ -483,16 +484,17 @@ def main() -> int:
     logs = Path(os.environ.get("JACKDAW_MIGRATION_LOGS") or scratch) / f"{version}-{time.strftime('%Y%m%d-%H%M%S')}"
     logs.mkdir(parents=True)
     print(f"JACKDAW_FRESH_SEED={seed}, logs in {logs}")
+    os.environ["JDK_JAVA_OPTIONS"] = "-XX:TieredStopAtLevel=1"
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    with Processes(logs) as processes:
+    with Run(logs) as processes:
         migration = Migration(processes, scratch, version, port, bootstrap, seed)
         try:
             migration.run()
-        except Failure as failure:
+        except RuntimeError as failure:
             migration.has_failed = True
             migration.report(f"FAIL rolling-migration {failure}")
-    for log in sorted(logs.iterdir()) if migration.has_failed else []:
-        print(f"==> {log.name}", *log.read_text(errors="replace").splitlines()[-10:], sep="\n")
+    for log in sorted(logs.rglob("*.log")) if migration.has_failed else []:
+        print(f"==> {log.relative_to(logs)}", *log.read_text(errors="replace").splitlines()[-10:], sep="\n")
     return int(migration.has_failed)
 
 
