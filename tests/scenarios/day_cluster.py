@@ -3,27 +3,23 @@
 import os
 import re
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
 import threading
 from collections import Counter
-from contextlib import ExitStack, closing, suppress
+from contextlib import closing, suppress
 from http.client import HTTPConnection
 from pathlib import Path
 
+import node_disks
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
-from node_faults import Failure, compile_shim, create_network, wait_until
+from launcher import Nodes
+from layout import Place, node_settings
+from node_faults import POLL_S, Failure, compile_shim, create_network, wrapper
+from processes import Processes
+from waiting import wait_for
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "benches/shared"))
-
-import node_disks
-
-KAFKA = ROOT / "benches/peers/kafka"
-CLUSTER_ID = "productionDayCluster0A"
 BROKER_PORT, CONTROLLER_PORT, METRICS_PORT = 9092, 9093, 9094
 SMALL_DISK_BYTES, SMALL_DISK_USED, FEW_DESCRIPTORS = 2 << 30, 0.6, 4096
 # Clients retry these errors, so only the broker's counters show them.
@@ -41,17 +37,19 @@ def log_bytes(disk: Path, topic: str) -> int:
     return total
 
 
-class Cluster(ExitStack):
+class Cluster(Processes):
     """Three combined nodes, or five brokers with two log directories each and three dedicated controllers."""
 
     def __init__(self, scratch, is_kafka, is_large, is_small):
-        super().__init__()
+        super().__init__(scratch)
         self.scratch, self.is_kafka, self.is_small = scratch, is_kafka, is_small
         self.brokers, self.controllers = ([1, 2, 3, 4, 5], [6, 7, 8]) if is_large else ([1, 2, 3], [1, 2, 3])
         self.hosts = {node: f"10.99.{node}.2" for node in self.brokers + self.controllers}
         self.bootstrap = ",".join(f"{self.hosts[it]}:{BROKER_PORT}" for it in self.brokers)
         self.dirs_per_broker, self.min_isr = (2, 1) if is_large else (1, 2)
-        self.nodes = {}
+        self.nodes = Nodes(
+            "kafka" if is_kafka else "jackdaw", scratch / "nodes", os.environ["JACKDAW_BIN"], patience=300
+        )
 
     def start(self):
         compile_shim(self.scratch)
@@ -61,53 +59,31 @@ class Cluster(ExitStack):
         size = SMALL_DISK_BYTES if self.is_small else 0
         self.disks = self.enter_context(node_disks.mounted("cloud", parent / "disks", range(count), size))
         self.enter_context(node_disks.usual_writeback(self.disks))
-        for node in self.hosts:
-            own = self.disks.directories[(node - 1) * self.dirs_per_broker :][: self.dirs_per_broker]
-            self.configure(node, [it / "data" for it in own] or [parent / str(node)])
-            self.start_node(node)
+        self.add_nodes({node: self.place(node, parent) for node in self.hosts})
+        self.callback(self.nodes.kill)
+        self.nodes.start_all()
         self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "log_level": 0})
         self.callback(delattr, self, "admin")
-        wait_until("all brokers run", lambda: len(self.admin.list_topics(timeout=120).brokers) == len(self.brokers))
+        wait_for(
+            "all brokers", lambda: len(self.admin.list_topics(timeout=120).brokers) == len(self.brokers), pause=POLL_S
+        )
 
-    def configure(self, node, directories):
-        host, path = self.hosts[node], self.scratch / f"node-{node}.properties"
-        roles = {"broker": f"PLAINTEXT://{host}:{BROKER_PORT}"} if node in self.brokers else {}
-        roles |= {"controller": f"CONTROLLER://{host}:{CONTROLLER_PORT}"} if node in self.controllers else {}
-        settings = {
-            "node.id": node,
-            "process.roles": ",".join(roles),
-            "listeners": ",".join(roles.values()),
-            "controller.listener.names": "CONTROLLER",
-            "controller.quorum.voters": ",".join(f"{it}@{self.hosts[it]}:{CONTROLLER_PORT}" for it in self.controllers),
-            "log.dirs": ",".join(map(str, directories)),
-            "min.insync.replicas": self.min_isr,
-        }
-        if not self.is_kafka:
-            settings["metrics.listener"] = f"{host}:{METRICS_PORT}"
-        path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        if self.is_kafka:
-            command = [KAFKA, "run", "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", path]
-            subprocess.run(command, check=True, capture_output=True)
+    def place(self, node, parent):
+        """A dedicated controller has no emulated disk."""
+        disks = self.disks.directories[(node - 1) * self.dirs_per_broker :][: self.dirs_per_broker]
+        return Place(
+            log_dirs=[it / "data" for it in disks] or [parent / str(node)],
+            broker=f"{self.hosts[node]}:{BROKER_PORT}" if node in self.brokers else None,
+            controller=f"{self.hosts[node]}:{CONTROLLER_PORT}" if node in self.controllers else None,
+        )
 
-    def spawn(self, name, *command):
-        with open(self.scratch / f"{name}.out", "a") as out, open(self.scratch / f"{name}.log", "a") as log:
-            process = subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, stdout=out, stderr=log)
-        self.callback(process.wait)
-        self.callback(process.kill)
-        return process
-
-    def start_node(self, node):
-        jackdaw = [os.environ["JACKDAW_BIN"], "serve", "--config"]
-        program = ["KAFKA_TOOL_HEAP=1G", KAFKA, "run", "kafka.Kafka"] if self.is_kafka else jackdaw
-        command = ["nsenter", f"--net={self.scratch}/net-{node}", "env", f"LD_PRELOAD={self.scratch}/shim.so"]
-        command += [f"SYNC_DELAY={self.delay_file(node)}", *program, self.scratch / f"node-{node}.properties"]
-        if self.is_small:
-            command = ["prlimit", f"--nofile={FEW_DESCRIPTORS}", *command]
-        self.nodes[node] = self.spawn(f"node-{node}", *command)
-
-    def stop_node(self, node):
-        self.nodes[node].send_signal(signal.SIGTERM)
-        self.nodes[node].wait(300)
+    def add_nodes(self, places):
+        limits = ["prlimit", f"--nofile={FEW_DESCRIPTORS}"] if self.is_small else []
+        for node, host in self.hosts.items():
+            settings = [*node_settings(places, node), f"min.insync.replicas={self.min_isr}"]
+            if not self.is_kafka:
+                settings.append(f"metrics.listener={host}:{METRICS_PORT}")
+            self.nodes.add(node, settings, limits + wrapper(self.scratch, node, self.delay_file(node)))
 
     def adjust_ballast(self) -> None:
         """Sizes a file on each small disk so that it and the records take 60 %. The broker's other files come on top.
@@ -153,9 +129,12 @@ class Cluster(ExitStack):
         return {(name, it.id): (it.leader, it.replicas, set(it.isrs)) for name, it in found}
 
     def warnings(self):
-        files = [self.scratch / f"node-{node}.{suffix}" for node in self.hosts for suffix in ("log", "out")]
-        lines = ((it.stem, line) for it in files for line in it.read_text(errors="replace").splitlines())
-        found = {f"{node}: {line}" for node, line in lines if re.search(r"\b(WARN|ERROR)\b", line)}
+        lines = (
+            (node, line)
+            for node in self.hosts
+            for line in self.nodes.log(node).read_text(errors="replace").splitlines()
+        )
+        found = {f"node {node}: {line}" for node, line in lines if re.search(r"\b(WARN|ERROR)\b", line)}
         return {it for it in found if not (self.is_small and "WARN the open file limit is low" in it)}
 
 
@@ -194,4 +173,4 @@ class Changes:
             is_full = (leader > 0 and isr == set(replicas) for leader, replicas, isr in self.partitions.values())
             return self.polls > polls + 1 and all(is_full)
 
-        wait_until("all ISRs are full", are_full, 600)
+        wait_for("full ISRs", are_full, seconds=600, pause=POLL_S)
