@@ -327,12 +327,15 @@ impl Topics {
         self.hosting.stop_moves();
     }
 
-    /// Calls `listener` with the current registry, and after every later publication.
+    /// Calls `listener` with the current registry, and after every later publication, one call at a time and in their order.
+    /// Waits for a publication that is in flight.
     pub(crate) fn on_publish(&self, listener: Arc<Listener>) {
+        let _no_publication = self.hosting.queues.lock();
         self.hosting.on_publish(listener);
     }
 
-    /// [`Topics::on_publish`] until the result is dropped, for a task that may restart.
+    /// [`Topics::on_publish`] until the result is dropped, for a task that may restart. It does not wait, so the first call of
+    /// `listener` may be concurrent with a later one.
     #[must_use]
     pub(crate) fn subscribe(&self, listener: Arc<Listener>) -> Subscription {
         self.hosting.on_publish(listener.clone());

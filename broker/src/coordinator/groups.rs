@@ -44,12 +44,12 @@ pub(crate) type Verdicts = Vec<Result<(), GroupError>>;
 pub struct Groups {
     pub(super) shards: Arc<Shards<Shard>>,
     next_token: AtomicU64,
-    /// Held while partitions come and go, so that a later state is never followed by an earlier one.
+    /// The metadata image of the last call of [`Groups::follow`].
     pub(super) following: Mutex<Arc<Image>>,
 }
 
 impl Groups {
-    /// No partition yet: [`open_existing`](Groups::open_existing) brings them.
+    /// No partition yet: [`follow`](Groups::follow) brings them.
     pub fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>) -> Groups {
         let budget = Budget::new("group.state.max.bytes", config.load().memory.group_bytes);
         let full = Full::new("a new group", clock.clone(), budget);
@@ -211,9 +211,6 @@ impl Groups {
     /// publication.
     pub fn follow(&self, registry: &Registry, node: i32) {
         let mut before = self.following.lock();
-        if registry.image.version < before.version {
-            return;
-        }
         let gone: Vec<_> = registry.image.topics_removed_since(&before).map(|topic| topic.name.clone()).collect();
         let (resized, list_changed) = registry.image.topics_resized_since(&before);
         let is_rewound = !rewinds::all(&registry.image).eq(rewinds::all(&before));

@@ -1,4 +1,4 @@
-//! Creates the internal topics of the coordinators, and opens their partitions.
+//! Creates the internal topics of the coordinators.
 
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::GroupError;
@@ -14,46 +14,31 @@ use crate::topics::Topics;
 const LEAST_SEGMENT_BYTES: i64 = 1 << 20;
 
 impl Groups {
-    /// Opens the partitions of `__consumer_offsets` that this broker leads, if the topic exists.
-    pub(crate) fn open_existing(&self, topics: &Topics) -> bool {
-        let node = self.shards.with_config(|config| config.node_id);
-        self.follow(&topics.registry(), node);
-        self.topic_id().is_some()
-    }
-
-    /// Makes the topic if it is not there (any more) and opens its partitions, on the active controller. Waits for the disk
-    /// where it has to.
+    /// Creates `__consumer_offsets` if it is missing, as [`Shards::ensure_open`] does.
     pub(crate) fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), GroupError> {
-        Ok(self.shards.ensure_open(topics, is_alone, || self.open_existing(topics), || self.load())?)
+        Ok(self.shards.ensure_open(topics, is_alone)?)
     }
 }
 
 impl<M: Machine> Shards<M> {
-    /// Makes the topic if it is not there (any more), on the active controller. `open` takes over the partitions that this
-    /// broker leads, and says whether the topic is there; `load` reads them.
-    pub(crate) fn ensure_open(
-        &self,
-        topics: &Topics,
-        is_alone: bool,
-        open: impl Fn() -> bool,
-        load: impl Fn(),
-    ) -> Result<(), Unserved> {
-        if let Some(topic) = topics.topic(M::TOPIC) {
-            if self.topic_id() != Some(topic.id()) {
-                open();
-                load();
+    /// Creates the topic if it is missing, on the active controller, and waits for its logs. Fails until the topic's publication
+    /// has reached [`Shards::follow`].
+    pub(crate) fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), Unserved> {
+        if topics.topic(M::TOPIC).is_none() {
+            let is_alone = is_alone && topics.image().brokers.len() <= 1;
+            let command = self.with_config(|config| coordinators_topic(config, M::TOPIC, is_alone));
+            match command.and_then(|command| topics.create(&[command], false).pop()) {
+                // Another connection's request may have been faster.
+                None | Some(Ok(_) | Err(CreateTopicError::AlreadyExists { .. })) => {}
+                Some(Err(error)) => {
+                    return Err(Unserved::Unavailable(format!("{} cannot be created: {error}", M::TOPIC)));
+                }
             }
+        }
+        if topics.topic(M::TOPIC).is_some_and(|topic| self.topic_id() == Some(topic.id())) {
             return Ok(());
         }
-        let is_alone = is_alone && topics.image().brokers.len() <= 1;
-        let command = self.with_config(|config| coordinators_topic(config, M::TOPIC, is_alone));
-        let unavailable = |why: String| Err(Unserved::Unavailable(why));
-        match command.map(|command| topics.create(&[command], false).pop()) {
-            // Another connection's request was faster.
-            Some(Some(Ok(_) | Err(CreateTopicError::AlreadyExists { .. }))) if open() => Ok(()),
-            Some(Some(Err(error))) => unavailable(format!("{} cannot be created: {error}", M::TOPIC)),
-            _ => unavailable(format!("{} is being created", M::TOPIC)),
-        }
+        Err(Unserved::Unavailable(format!("{} is being created", M::TOPIC)))
     }
 }
 

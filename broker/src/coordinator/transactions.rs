@@ -71,9 +71,6 @@ impl Transactions {
     /// be called after each new metadata image is published.
     pub fn follow(&self, registry: &Registry, node: i32) {
         let mut before = self.applied_image.lock();
-        if registry.image.version < before.version {
-            return;
-        }
         let changed = deleted_topics::changed_since(&registry.image, &before);
         let undeleted: Vec<_> =
             changed.filter_map(|id| deleted_topics::undeletion(&registry.image, id).cloned()).collect();
@@ -98,15 +95,9 @@ impl Transactions {
         }
     }
 
-    /// Creates `__transaction_state` if it is missing and this node is the active controller, and loads the partitions that
-    /// this broker leads. May block on the disk.
+    /// Creates `__transaction_state` if it is missing, as [`Shards::ensure_open`] does.
     pub(crate) fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), TxnError> {
-        let open = || {
-            let node = self.shards.with_config(|config| config.node_id);
-            self.follow(&topics.registry(), node);
-            self.topic_id().is_some()
-        };
-        Ok(self.shards.ensure_open(topics, is_alone, open, || self.load())?)
+        Ok(self.shards.ensure_open(topics, is_alone)?)
     }
 
     /// Loads the shards that [`Transactions::follow`] has created. Blocks on the disk.

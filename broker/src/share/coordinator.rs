@@ -13,7 +13,6 @@ use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::metadata::deleted_topics;
 use jackdaw_broker_core::share::coordinator::{Command, Shard, State};
 use jackdaw_broker_core::share::state::{ShareKey, StateError};
-use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::coordinator::limit_warning::Full;
@@ -26,8 +25,6 @@ use machine::Outside;
 /// All share partitions that this broker coordinates.
 pub(crate) struct ShareStates {
     shards: Arc<Shards<Shard>>,
-    /// Held while the metadata is applied, so that an older image never follows a newer one.
-    following: Mutex<()>,
 }
 
 /// The key by which FindCoordinator, and the hash that selects the partition of `__share_group_state`, name a share partition.
@@ -49,7 +46,7 @@ impl ShareStates {
     pub(crate) fn new(config: Arc<ArcSwap<Config>>, clock: Arc<Clock>, budget: Arc<Budget>) -> ShareStates {
         let full = Full::new("a new share partition", clock.clone(), budget);
         let outside = Outside { image: ArcSwap::default(), full };
-        ShareStates { shards: Arc::new(Shards::new(config, clock, outside)), following: Mutex::default() }
+        ShareStates { shards: Arc::new(Shards::new(config, clock, outside)) }
     }
 
     /// Runs `command`. The result is returned once the state that it reflects is durable and replicated.
@@ -79,27 +76,17 @@ impl ShareStates {
     /// Takes over the partitions that this broker now leads, resigns from the others, and deletes the state of deleted topics.
     /// To be called after each publication.
     pub(crate) fn follow(&self, registry: &Registry, node: i32) {
-        let following = self.following.lock();
-        let before = self.shards.outside.image.load_full();
-        if registry.image.version < before.version {
-            return;
-        }
-        self.shards.outside.image.store(registry.image.clone());
+        let before = self.shards.outside.image.swap(registry.image.clone());
         self.shards.follow(registry, node);
-        drop(following);
         let may_be_purged = deleted_topics::changed_since(&registry.image, &before).next().is_some();
         if may_be_purged || registry.image.topics_removed_since(&before).next().is_some() {
             self.shards.housekeep_all(|_, shard, step| shard.forget_deleted_topics(step));
         }
     }
 
-    /// Creates the topic if it is missing, on the active controller, and opens its partitions. Waits for the disk.
+    /// Creates `__share_group_state` if it is missing, as [`Shards::ensure_open`] does.
     pub(crate) fn ensure_open(&self, topics: &Topics, is_alone: bool) -> Result<(), StateError> {
-        let open = || {
-            self.follow(&topics.registry(), self.shards.with_config(|config| config.node_id));
-            self.shards.topic_id().is_some()
-        };
-        Ok(self.shards.ensure_open(topics, is_alone, open, || self.load())?)
+        Ok(self.shards.ensure_open(topics, is_alone)?)
     }
 
     /// Replays the partitions that [`follow`](ShareStates::follow) took over. Waits for the disk.

@@ -21,6 +21,9 @@ impl<M: Machine> Shards<M> {
     /// Applies a metadata change: creates shards for the partitions that this broker has begun to lead, and stops those of
     /// partitions with another leader, whose waiting requests get NOT_COORDINATOR. Does not wait for the disk: a new shard is
     /// loaded in the background, and returns [`Unserved::Loading`] until then.
+    ///
+    /// Only a listener of [`Topics::on_publish`](crate::topics::Topics::on_publish) may call this. Any other caller's registry can
+    /// be outdated, even with the latest metadata version, and would stop the shards of the logs that were opened since.
     pub(crate) fn follow(self: &Arc<Self>, registry: &Registry, node: i32) {
         match registry.topic(M::TOPIC) {
             Some(topic) => self.lead(topic.id(), &led(topic, node)),

@@ -6,8 +6,9 @@ use std::task::{Context, Wake, Waker};
 use bytes::Bytes;
 use jackdaw_broker_core::group::classic::Join;
 use jackdaw_broker_core::group::shard::Shard;
-use jackdaw_broker_core::metadata::names::CONSUMER_OFFSETS;
+use jackdaw_broker_core::metadata::names::{CONSUMER_OFFSETS, TRANSACTION_STATE};
 use jackdaw_broker_core::metadata::record::Record;
+use jackdaw_broker_core::txn::TxnError;
 use uuid::Uuid;
 
 use crate::coordinator::shards::Cell;
@@ -60,4 +61,25 @@ async fn a_shard_is_stopped_before_its_successor_can_be_loaded() {
     let raised = Record::LeaderEpochsRaised { id, epochs: vec![2] };
     test.broker().topics.change(|_| (vec![raised], ())).unwrap();
     assert_eq!(probe.is_still_served_there.get(), Some(&true));
+}
+
+/// A request that applied its own view of the partitions could overwrite a later one, and leave a partition without a coordinator.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_request_during_the_publication_of_a_coordinators_topic_changes_no_shard() {
+    let test = TestBroker::start(&[]).await;
+    let broker = test.broker();
+    let ensure_open = || broker.transactions.ensure_open(&broker.topics, true);
+    std::thread::scope(|scope| {
+        // A publication reaches the group coordinator first, so this holds it back from the transaction coordinator.
+        let held = broker.groups.following.lock();
+        scope.spawn(|| test.create(TRANSACTION_STATE, 1, &[]));
+        while broker.topics.topic(TRANSACTION_STATE).is_none() {
+            std::thread::yield_now();
+        }
+        assert!(matches!(ensure_open(), Err(TxnError::NotAvailable(_))));
+        assert_eq!(broker.transactions.topic_id(), None);
+        drop(held);
+    });
+    assert_eq!(ensure_open(), Ok(()));
+    assert_eq!(broker.transactions.coordinates("id"), Ok(()));
 }
