@@ -35,13 +35,16 @@ async fn waiting_changes_share_a_commit_and_each_sees_the_earlier_ones() {
     let topics = &test.broker().topics;
     // The command that unfences the broker may still be in flight.
     drop(topics.store.lock());
-    let (entries, first) = (topics.quorum().high_watermark(), topics.quorum().catalog().image().next_producer_id);
+    // The metadata log's end would also count the entries that the quorum writes for itself.
+    let commits = || topics.quorum().stats().commits.read().count();
+    let commits_before = commits();
+    let first = topics.quorum().catalog().image().next_producer_id;
     let allocate = || topics.allocate_producer_ids().unwrap().start;
     let mut starts = queued(topics, &[&allocate as &(dyn Fn() -> i64 + Sync); 8]);
     starts.sort_unstable();
     assert_eq!(starts, Vec::from_iter((0..8).map(|block| first + block * PRODUCER_ID_BLOCK)));
     assert_eq!(topics.quorum().catalog().image().next_producer_id, first + 8 * PRODUCER_ID_BLOCK);
-    assert_eq!(topics.quorum().high_watermark(), entries + 1);
+    assert_eq!(commits(), commits_before + 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
