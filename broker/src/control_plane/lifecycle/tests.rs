@@ -180,7 +180,8 @@ async fn an_operator_has_another_replica_lead_once_the_leader_says_that_its_log_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_log_is_damaged_gives_way_to_one_that_has_everything() {
-    let settings = [("broker.heartbeat.interval.ms", "100")];
+    // Broker 7 sends no heartbeats, and could not be elected after the end of its session.
+    let settings = [("broker.heartbeat.interval.ms", "100"), ("broker.session.timeout.ms", "3600000")];
     let broker = TestBroker::start(&settings).await;
     let (node, id) = (broker.broker().node_id(), Uuid::from_u128(1001));
     let (name, assignments) = ("t".to_owned(), vec![vec![node, 7]]);
@@ -188,6 +189,10 @@ async fn a_leader_whose_log_is_damaged_gives_way_to_one_that_has_everything() {
     let other = testing::registered(7, testing::registration(7, testing::far_epoch(7)));
     broker.broker().topics.change(|_| (other.into_iter().chain([created]).collect(), ())).unwrap();
     (0..4).for_each(|_| broker.append("t", &[1]));
+    // As a leader, this broker would delay its shutdown for a follower that never fetches.
+    let state = PartitionState { replicas: vec![node, 7], isr: vec![7], leader: 7, ..PartitionState::default() };
+    let state = PartitionState { leader_epoch: 1, partition_epoch: 1, ..state };
+    broker.broker().topics.change(|_| (vec![Record::PartitionChanged { id, partition: 0, state }], ())).unwrap();
     let broker = broker.restart_after(&settings, |data| damage(data, "t-0")).await;
     // All had lost their power, and this one was back first.
     let (replicas, isr, elr) = (vec![node, 7], vec![node], vec![7]);
