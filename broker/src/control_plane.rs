@@ -3,7 +3,7 @@
 //! - `join`, `lifecycle`: startup, registration, heartbeats and controlled shutdown.
 //! - `write_times`: both sides of the detection of a log directory that was rolled back.
 //! - `copy_ids`: records the current copy of a log.
-//! - `upgrade`: what a rolling upgrade from version 0.1.0 needs after a crash.
+//! - `suspensions`: returns the replicas in the file `suspended-replicas` of version 0.1.0 to the ELR.
 //! - `handover`: both sides of a planned change of leader.
 //! - `health`: both sides of the removal of a slow replica or an unreachable leader, and the release of its clients.
 //! - `call`: requests to the active controller.
@@ -49,5 +49,5 @@ pub(crate) mod log_elections;
 pub(crate) mod log_reports;
 pub(crate) mod members;
 pub(crate) mod producer_ids;
-pub(crate) mod upgrade;
+pub(crate) mod suspensions;
 pub(crate) mod write_times;

@@ -32,7 +32,9 @@ use crate::cluster::dedicated_runtime::DedicatedRuntime;
 use crate::cluster::metadata_cache::MetadataCache;
 use crate::cluster::preflight::Misfit;
 use crate::cluster::state::{Creations, Lifecycle, Members, ProducerIds, Refused};
-use crate::control_plane::{copy_ids, growth, health, join, lifecycle, log_elections, members, upgrade, write_times};
+use crate::control_plane::{
+    copy_ids, growth, health, join, lifecycle, log_elections, members, suspensions, write_times,
+};
 use crate::coordinator::verification_state::Verification;
 use crate::coordinator::{Groups, Transactions};
 use crate::http::health::Phase;
@@ -533,7 +535,7 @@ impl Running {
             tasks.push(self.liveness.spawn(broker.supervise("commit-delays", Restart, health::run)));
             for handle in broker.dir_handles() {
                 let (dir, handle) = (handle.dir().clone(), handle.clone());
-                let resume = move |broker| upgrade::suspensions::resume(broker, dir.clone());
+                let resume = move |broker| suspensions::resume(broker, dir.clone());
                 tasks.push(spawn::task(broker.supervise("suspended-replicas", Restart, resume)));
                 let store = move |broker| write_times::store(broker, handle.clone());
                 tasks.push(spawn::task(broker.supervise("write-times", Restart, store)));

@@ -1,18 +1,16 @@
 //! AlterMirror, 0: creates, alters or deletes a mirror, or changes the state of its topics. The API is specific to Jackdaw.
 //!
 //! The active controller reads what the decision needs from the source first, so that it never holds the command lock
-//! while it waits for another cluster. A promotion is checked by the broker that receives it (`promote`), and
-//! a `rewind` by both.
+//! while it waits for another cluster. A promotion is checked by the broker that receives it (`promote`).
 
 mod change;
 mod promote;
-mod rewind;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous, min_isr_warning};
+use jackdaw_broker_core::controller::mirrors::{Outcome, Plan, Previous, check_compared, min_isr_warning};
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::mirrors::MirrorState;
 use jackdaw_protocol::messages::alter_mirror_response::AlteredMirrorTopic;
@@ -33,6 +31,9 @@ use promote::Promote;
 
 /// Shorter than the time for which another broker waits for the response to a forwarded request.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a rewind waits for the leaders to compare their logs with the source's, and how often it checks.
+const COMPARISON_TIMEOUT: Duration = Duration::from_secs(10);
+const COMPARISON_POLL: Duration = Duration::from_millis(50);
 
 impl Handler for AlterMirrorRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<AlterMirrorResponse> {
@@ -43,13 +44,6 @@ impl Handler for AlterMirrorRequest {
                     Reply::later(
                         async move { promote.run().await.unwrap_or_else(rejected).with_has_applied_tags(true) },
                     )
-                }
-                Err(failure) => Reply::Now(rejected(failure)),
-            },
-            Ok(change) if rewind::is_forwarded(&self, ctx) => match promote::as_client(&self, ctx) {
-                Ok(envelope) => {
-                    let response = rewind::check_and_forward(ctx.broker.clone(), change, envelope, ctx.api_version);
-                    Reply::later(async move { response.await.unwrap_or_else(rejected) })
                 }
                 Err(failure) => Reply::Now(rejected(failure)),
             },
@@ -67,8 +61,8 @@ impl Forwarded for AlterMirrorRequest {
         rejected(Failure::with(error, message.to_owned()))
     }
 
-    fn is_local(&self, ctx: &Context<'_>) -> bool {
-        needs_check(self) || rewind::is_forwarded(self, ctx)
+    fn is_local(&self, _ctx: &Context<'_>) -> bool {
+        needs_check(self)
     }
 }
 
@@ -84,7 +78,7 @@ async fn apply(
     change: Change,
 ) -> Result<AlterMirrorResponse, Failure> {
     if change.action == Action::Rewind {
-        rewind::await_comparison(broker, &change).await;
+        await_comparison(broker, &change).await;
     }
     let image = broker.topics.store().active_catalog().map_err(|error| errors::change(&error))?.image().clone();
     let found = match change.mirror_to_inspect(&image).map_err(|error| errors::mirror(&error))? {
@@ -126,6 +120,16 @@ async fn apply(
         add_findings(changed.image(), &mut response, found);
     }
     Ok(response)
+}
+
+/// Waits until all partitions of a rewind are compared. After a timeout, the decision's own check names the partition.
+async fn await_comparison(broker: &Broker, change: &Change) {
+    let compared = async {
+        while check_compared(&broker.topics.image(), &change.name, &change.topics).is_err() {
+            tokio::time::sleep(COMPARISON_POLL).await;
+        }
+    };
+    let _ = tokio::time::timeout(COMPARISON_TIMEOUT, compared).await;
 }
 
 /// Adds the topics that the source does not let the mirror read, and the warnings. `image` has the change.

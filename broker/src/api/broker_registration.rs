@@ -4,7 +4,6 @@
 //! carry what Kafka's messages have no field for, above all the settings of the size rule.
 
 use jackdaw_broker_core::controller::log_election::awaits_recovery;
-use jackdaw_broker_core::controller::registration::successors::{resumptions, suspensions, transfers};
 use jackdaw_broker_core::controller::registration::{Extras, RegistrationRequest};
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage, TopicImage};
 use jackdaw_broker_core::metadata::record::Endpoint;
@@ -13,9 +12,7 @@ use jackdaw_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationRe
 use jackdaw_security::acl::Operation;
 
 use super::{Context, Handler, Reply, errors};
-use crate::broker::Broker;
 use crate::control_plane::{members, write_times};
-use crate::topics::ChangeError;
 
 impl Handler for BrokerRegistrationRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<BrokerRegistrationResponse> {
@@ -28,8 +25,10 @@ impl Handler for BrokerRegistrationRequest {
         let suspects = self.field(fields::SUSPECTS).unwrap_or_default();
         let result = ctx.broker.blocking(|| {
             let granted = members::register(ctx.broker, &request, &suspects, connection)?;
-            if let Ok(epoch) = &granted {
-                apply_crash_check(ctx.broker, &self, *epoch)?;
+            if let Ok(epoch) = &granted
+                && let Some(reported) = self.field(fields::RESUME)
+            {
+                members::resume_replicas(ctx.broker, request.broker, *epoch, &reported)?;
             }
             Ok(granted)
         });
@@ -51,29 +50,6 @@ impl Handler for BrokerRegistrationRequest {
         let refused = response.with_error_code(failure.error.code()).with_broker_epoch(-1);
         Reply::Now(refused.with_field(fields::REJECTION, failure.message.unwrap_or_default().into_owned()))
     }
-}
-
-fn apply_crash_check(broker: &Broker, request: &BrokerRegistrationRequest, epoch: i64) -> Result<(), ChangeError> {
-    let from = request.broker_id.0;
-    if let Some(reported) = request.field(fields::SUCCESSORS) {
-        let message = "replicas with longer logs replace a crashed broker in the ELR";
-        members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
-            transfers(image, from, &reported, defaults)
-        })?;
-    }
-    if let Some(reported) = request.field(fields::SUSPEND) {
-        let message = "a crashed broker leaves the ELR until another replica confirms its logs";
-        members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
-            suspensions(image, from, &reported, defaults)
-        })?;
-    }
-    if let Some(reported) = request.field(fields::RESUME) {
-        let message = "the logs of a crashed broker were compared, and the best replicas join the ELR";
-        members::change_eligibility(broker, (from, epoch), message, |image, defaults| {
-            resumptions(image, &reported, defaults)
-        })?;
-    }
-    Ok(())
 }
 
 fn tell_of_orphans(image: &Image, broker: i32) {

@@ -297,11 +297,8 @@ impl Fetch {
         }
         if bytes > 0 && self.client.follower.is_none() {
             misuse::fetched(&self.broker, set, &round, self.requested_bytes);
-        } else if bytes > 0
-            && self.broker.tiering.is_some()
-            && let Some(Ok((follower, _))) = self.client.follower
-        {
-            replica::count_fallback(&self.broker, follower, &round);
+        } else if bytes > 0 && self.broker.tiering.is_some() && matches!(self.client.follower, Some(Ok(_))) {
+            replica::count_fallback(&self.broker, &round);
         }
         if let Some(locality) = self.locality() {
             racks::count_fetch(locality, &self.client, set, &round);

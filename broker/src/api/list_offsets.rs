@@ -10,8 +10,7 @@
 //! a leader that is sure of its leadership responds with that to a lookup by time.
 //!
 //! Other brokers add [`fields::WANTS_RECORD_TIMES`] to a partition, for the lag of their groups in seconds. It reads
-//! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster. So are [`fields::WANTS_COMMITTED_ENDS`] and
-//! [`fields::WANTS_LONGER_LOGS`], which they send after a crash.
+//! batches outside the fetch quota, so it is ignored without CLUSTER_ACTION on the cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +29,6 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::errors::{self, Release};
 use super::{Context, Handler, Reply};
 use crate::broker::Broker;
-use crate::control_plane::upgrade::comparison::compare_logs;
 use crate::partition::Partition;
 use crate::replication::leader_offsets::{MAX_RECORD_TIMES, record_time, remote_record_time};
 use crate::spawn;
@@ -141,12 +139,10 @@ type Responses = BTreeMap<TopicName, BTreeMap<i32, ListOffsetsPartitionResponse>
 
 impl Handler for ListOffsetsRequest {
     fn handle(self, ctx: &Context<'_>) -> Reply<ListOffsetsResponse> {
-        if self.has_field(fields::WANTS_COMMITTED_ENDS) || self.has_field(fields::WANTS_LONGER_LOGS) {
-            return match ctx.check_cluster(Operation::ClusterAction) {
-                Ok(()) => Reply::Now(ctx.broker.blocking(|| compare_logs(ctx.broker, &self))),
-                // The response has no error code, and an empty one would mean that this broker has no further records.
-                Err(_) => Reply::Close("a comparison of logs needs the permission ClusterAction on the cluster".into()),
-            };
+        if self.has_field(fields::WANTS_COMMITTED_ENDS) {
+            // After any response, the crashed broker would conclude that this one has no further records, and might lead without
+            // them. Without a response, it waits as for a broker that is down.
+            return Reply::Close("the sender runs 0.1.0, which is too old for a rolling upgrade: upgrade it".into());
         }
         let visible = match (self.replica_id.0, self.isolation_level) {
             (CONSUMER, READ_COMMITTED) => Visible::Stable,

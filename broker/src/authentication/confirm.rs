@@ -37,11 +37,11 @@ pub(super) const NO_METADATA: &str = ": this controller has no metadata yet";
 enum Metadata {
     Unknown,
     Missing,
-    /// With the credentials of the requested users, in their order; none from an earlier release.
-    Present(Option<Vec<Option<ScramCredential>>>),
+    /// With the credentials of the requested users, in their order.
+    Present(Vec<Option<ScramCredential>>),
 }
 
-/// The response to a [`QUORUM_WHO`] request that names users. An earlier release, and a node that is starting, send a [`Who`].
+/// The response to a [`QUORUM_WHO`] request that names users. A node that is starting sends a [`Who`].
 #[derive(Serialize, Deserialize)]
 struct Users {
     version: u64,
@@ -114,9 +114,7 @@ async fn confirm_at(address: &str, authentication: &Authentication, config: &Con
         match &metadata {
             Metadata::Unknown => {}
             Metadata::Missing => note_empty(),
-            // It may lead, and could not replicate to this node otherwise.
-            Metadata::Present(None) => users.accept_salted(),
-            Metadata::Present(Some(credentials)) => {
+            Metadata::Present(credentials) => {
                 let current = salted.iter().zip(credentials).filter_map(|(key, stored)| Some((key, stored.as_ref()?)));
                 current.for_each(|(key, stored)| users.replace(key, scram_users::credential(stored)));
             }
@@ -144,12 +142,11 @@ async fn metadata_of(peer: &Peer, users: &[(String, Mechanism)]) -> Metadata {
         Err(_) => return Metadata::Unknown,
     };
     if let Ok(Users { version, credentials }) = serde_json::from_slice(&response) {
-        return if version == 0 { Metadata::Missing } else { Metadata::Present(Some(credentials)) };
+        return if version == 0 { Metadata::Missing } else { Metadata::Present(credentials) };
     }
     match serde_json::from_slice::<Who>(&response) {
-        Ok(who) if who.version > 0 => Metadata::Present(None),
         // A node that is starting has not loaded its metadata yet, but has none if it knows no cluster.
-        Ok(who) if who.start == 0 || who.cluster.is_none() => Metadata::Missing,
+        Ok(who) if who.cluster.is_none() => Metadata::Missing,
         _ => Metadata::Unknown,
     }
 }

@@ -371,20 +371,16 @@ async fn send_heartbeat(
     let answer = call_controller(broker, request, session / 2).await?;
     broker.topics.view().controller_answered();
     health::note_response(broker, &answer);
-    if let Some(version) = controller_version(&answer) {
+    let controller_version = answer.field(fields::METADATA_VERSION);
+    if let Some(version) = controller_version {
         broker.lifecycle.controller_version.store(version, Ordering::Relaxed);
     }
     // By now it has to know what was decided while it was not heard.
-    let knows_all = controller_version(&answer).is_some_and(|version| broker.topics.image().version >= version);
+    let knows_all = controller_version.is_some_and(|version| broker.topics.image().version >= version);
     if answer.error_code == 0 && !answer.is_fenced && knows_all && !was_own && !is_own(broker) {
         broker.topics.view().heard(at);
     }
     Ok(answer)
-}
-
-/// The version of the controller's metadata, if the response has it.
-fn controller_version(response: &BrokerHeartbeatResponse) -> Option<u64> {
-    response.field(fields::METADATA_VERSION).or_else(|| response.field(fields::OLD_METADATA_VERSION))
 }
 
 /// Partitions that this broker has a replica of and cannot serve: their log directory has failed or hangs, or their logs could

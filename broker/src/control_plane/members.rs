@@ -10,6 +10,7 @@ use futures_util::future::select_ok;
 use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::controller::disks::{Full, Offline};
 use jackdaw_broker_core::controller::liveness::{Due, ProbeResult};
+use jackdaw_broker_core::controller::registration::resumptions::resumptions;
 use jackdaw_broker_core::controller::registration::{
     self, BrokerEpochError, Heartbeat, HeartbeatReply, Presence, RegistrationError, RegistrationRequest, suspects,
 };
@@ -20,8 +21,9 @@ use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::least;
 use jackdaw_broker_core::metadata::image::Image;
-use jackdaw_broker_core::metadata::record::{ElectionDefaults, Record};
+use jackdaw_broker_core::metadata::record::Record;
 use jackdaw_protocol::backoff::Backoff;
+use jackdaw_protocol::extensions::values::Resumption;
 use jackdaw_protocol::messages::ApiVersionsRequest;
 use jackdaw_quorum::MemberStatus;
 use uuid::Uuid;
@@ -129,23 +131,23 @@ pub(crate) fn register(
     Ok(granted)
 }
 
-/// Commits the changes of the ELR that broker `from`, which has registered in `epoch`, requests after a crash. Logs
-/// `message` if there are any.
-pub(crate) fn change_eligibility(
+/// Returns suspended replicas to the ELR, at the request of broker `from`, which has registered in `epoch`.
+pub(crate) fn resume_replicas(
     broker: &Broker,
-    (from, epoch): (i32, i64),
-    message: &str,
-    changes: impl Fn(&Image, ElectionDefaults) -> Vec<Record>,
+    from: i32,
+    epoch: i64,
+    reported: &[Resumption],
 ) -> Result<(), ChangeError> {
     let defaults = election_defaults(&broker.config());
     let partitions = broker.topics.store().change(|catalog: &Catalog| {
         let image = catalog.image();
-        let records = image.broker_of_epoch(from, epoch).map_or_else(Vec::new, |_| changes(image, defaults));
+        let records =
+            image.broker_of_epoch(from, epoch).map_or_else(Vec::new, |_| resumptions(image, reported, defaults));
         let count = records.len();
         (records, count)
     })?;
     if partitions > 0 {
-        tracing::info!(broker = from, partitions, "{message}");
+        tracing::info!(broker = from, partitions, "suspended replicas have joined the ELR");
     }
     Ok(())
 }

@@ -1,4 +1,6 @@
 //! Our own tagged fields, by message. `docs/reference/protocol-extensions.md` is generated from this list.
+//!
+//! The tag of a removed field stays reserved, because a node of an old release would misread a new field with that tag.
 
 use super::field::tagged_fields;
 pub use super::field::{Declaration, Extended, Field, StructurePath, Tags};
@@ -25,8 +27,7 @@ tagged_fields! {
     BrokerRegistrationRequest in BrokerRegistration Request {
         EXTRAS: Json<1_048_576> = FIRST, "The broker's settings and known log directories (`Extras`).";
         SUSPECTS: Vec<PartitionId> = FIRST + 1, "The partitions whose replicas on this broker may have lost records.";
-        SUCCESSORS: Vec<Successor> = FIRST + 2, "From 0.1.0: the replicas that replace this broker in the ELR.";
-        SUSPEND: Vec<PartitionId> = FIRST + 3, "From 0.1.0: the partitions whose ELR the broker leaves, if another is eligible.";
+        // FIRST + 2 and FIRST + 3 are reserved.
         RESUME: Vec<Resumption> = FIRST + 4, "The replicas that join the ELR after a suspension.";
     }
     BrokerRegistrationResponse in BrokerRegistration Response {
@@ -46,7 +47,7 @@ tagged_fields! {
         DEGRADED: Vec<PartitionId> = FIRST + 11, "The partitions on degraded log directories whose ISR the broker leaves.";
     }
     BrokerHeartbeatResponse in BrokerHeartbeat Response {
-        OLD_METADATA_VERSION: u64 = FIRST + 3, "From earlier releases: as `METADATA_VERSION`, but for two seconds.";
+        // FIRST + 3 is reserved.
         METADATA_VERSION: u64 = FIRST + 5, "The controller's version. The broker may rely on the response for one second.";
         CLUSTER_DELAYS: Json = FIRST + 10, "The longest delay of the other brokers, and all degraded log directories (`DelayReport`).";
     }
@@ -96,15 +97,8 @@ tagged_fields! {
         DELETED_END: i64 = FIRST + 1, "The highest offset that DeleteRecords has named on this broker since its startup.";
     }
     ListOffsetsRequest in ListOffsets Request {
-        WANTS_COMMITTED_ENDS: Vec<PartitionId> = FIRST, "From 0.1.0, instead of topics: requests `COMMITTED_ENDS`.";
-        WANTS_LONGER_LOGS: Vec<LogPosition> = FIRST + 1, "From 0.1.0, instead of topics: requests a comparison with these logs.";
-    }
-    ListOffsetsResponse in ListOffsets Response {
-        COMMITTED_ENDS: Vec<Boundary> = FIRST, "The high watermark of each requested replica.";
-        LONGER_LOGS: Vec<ComparedLog> = FIRST + 1, "The compared logs that continue the caller's.";
-        RELATIONS: Vec<(ComparedLog, i64)> = FIRST + 2, "The other logs, each with the number of its `Relation` to the caller's.";
-        SUSPENDED: Vec<PartitionId> = FIRST + 3, "From 0.1.0: the replicas that have left the ELR to wait, and can rejoin it.";
-        MISSING_LOGS: Vec<PartitionId> = FIRST + 4, "The compared replicas whose logs may be on a disk that the broker lacks.";
+        WANTS_COMMITTED_ENDS: Vec<PartitionId> = FIRST, "From a crashed broker of 0.1.0. The receiver closes the connection.";
+        // FIRST + 1 is reserved, and so are FIRST to FIRST + 4 in the response.
     }
     WritableTxnMarker in WriteTxnMarkers Request.markers {
         TRANSACTION_VERSION: i8 = FIRST, "The `transaction.version` of the transaction. Kafka's field for it needs version 2.";

@@ -38,20 +38,12 @@ macro_rules! packed_structs {
 pub type EpochEnd = (i32, i64);
 
 packed_structs! {
-    /// A replica that continues the log of a registering broker, with the broker epoch in which it compared the logs.
-    Successor: Copy { partition: PartitionId, broker: i32 as i64, broker_epoch: i64 }
-    /// A replica that joins the ELR if the partition is still in this partition epoch.
-    Resumption { successor: Successor, partition_epoch: i32 as i64 }
+    /// A replica that joins the ELR if its broker is still in this broker epoch, and the partition in this partition epoch.
+    Resumption: Copy { partition: PartitionId, broker: i32 as i64, broker_epoch: i64, partition_epoch: i32 as i64 }
     /// A log of a partition without a leader. Its state is 0 (intact), 1 (recreated), 2 (corrupt), 3 (offline) or 4 (outdated).
     LogReport { partition: PartitionId, leader_epoch: i32, state: u8, last_epoch: Option<i32>, end_offset: i64 }
     /// The id of a log's current copy, and that of a move's target.
     CopyIds { partition: PartitionId, id: i64, next: Option<i64> }
-    /// An offset or -1, and the leader epoch of the record before it: -1 if it is unknown, -2 while the log is locked or not open.
-    Boundary { offset: i64, epoch: i64 }
-    /// The log start offset, log end offset and high watermark of a crashed broker's log.
-    LogPosition { partition: PartitionId, start: i64, end: Boundary, committed: Boundary }
-    /// The end of a log that was compared with a crashed broker's. Negative numbers are those of `Boundary`.
-    ComparedLog { partition: PartitionId, broker_epoch: i64, last_epoch: i64, end_offset: i64 }
     /// A leader's log before it was read for a follower. The leader has removed nothing ahead of that follower since the
     /// follower's log ended at `kept_from`. The latest epoch is first.
     CopySource { cleaned_offset: i64, kept_from: Option<i64>, epochs: Vec<EpochEnd> }

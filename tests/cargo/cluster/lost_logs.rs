@@ -11,7 +11,6 @@ use std::path::Path;
 use std::process::Command;
 
 use jackdaw_protocol::extensions::fields::{self, Extended};
-use jackdaw_protocol::extensions::values::{Boundary, LogPosition};
 use jackdaw_protocol::messages::ListOffsetsRequest;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssignment;
@@ -219,41 +218,33 @@ fn replica_on_a_snapshot_yields_to_a_longer_log_with_an_outdated_high_watermark(
     assert_snapshot_loses_nothing(forget_high_watermarks);
 }
 
-/// Whether the broker responds to [`fields::WANTS_LONGER_LOGS`] that its log continues the one at `position`.
-fn continues_log(cluster: &Cluster, id: i32, position: [i64; 5]) -> bool {
-    let mut client = cluster.client(id);
-    let partition = (requests::topic_id(&mut client, "orders").topic_id, 0);
-    let [end, committed] = [1, 3].map(|at| Boundary { offset: position[at], epoch: position[at + 1] });
-    let position = LogPosition { partition, start: position[0], end, committed };
-    let request = ListOffsetsRequest::default().with_field(fields::WANTS_LONGER_LOGS, vec![position]);
-    !client.call(6, &request).field(fields::LONGER_LOGS).unwrap().is_empty()
-}
-
-fn assert_later_log_start_applies(intact_start: usize, snapshot_start: usize) {
+#[test]
+fn replica_on_a_snapshot_yields_to_a_longer_log_that_starts_later() {
+    const START: usize = 5;
     let cluster = cluster_on_a_snapshot(|intact, snapshot| {
         forget_high_watermarks(intact);
-        for (root, start) in [(intact, intact_start), (snapshot, snapshot_start)] {
+        for (root, start) in [(intact, START), (snapshot, 0)] {
             fs::write(root.join("log-start-offset-checkpoint"), format!("0\n1\norders 0 {start}\n")).unwrap();
         }
     });
-    // As a crashed broker of version 0.1.0 would.
-    assert!(continues_log(&cluster, 2, [snapshot_start as i64, COUNT as i64, 0, COUNT as i64, 0]));
     snapshots::elect_longer_log(&cluster);
     cluster.wait_isr("orders", 0, &[2, 3]);
     let leader = cluster.leader("orders", 0);
     cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(leader, "orders", 0));
-    let kept = [expected(COUNT), expected(COUNT)].concat().split_off(intact_start.max(snapshot_start));
+    let kept = [expected(COUNT), expected(COUNT)].concat().split_off(START);
     assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0), kept, "[DATA_LOSS]");
 }
 
+/// A response would let the crashed broker trust its own log.
 #[test]
-fn replica_on_a_snapshot_yields_to_a_longer_log_that_starts_later() {
-    assert_later_log_start_applies(5, 0);
-}
-
-#[test]
-fn longer_log_takes_over_without_the_records_that_the_crashed_replica_has_deleted() {
-    assert_later_log_start_applies(0, 5);
+fn crashed_broker_of_the_first_release_gets_no_response_to_its_comparison_of_logs() {
+    let cluster = Cluster::start(1);
+    cluster.create_topic("orders", 1, 1, &[]);
+    let mut client = cluster.client(1);
+    let partition = (requests::topic_id(&mut client, "orders").topic_id, 0);
+    client.send(6, &ListOffsetsRequest::default().with_field(fields::WANTS_COMMITTED_ENDS, vec![partition]));
+    client.expect_closed();
+    cluster.wait_for("the reason", |cluster| cluster.said(1).contains("too old for a rolling upgrade").then_some(()));
 }
 
 #[test]
@@ -293,22 +284,6 @@ fn deleted_records_stay_deleted_when_all_replicas_are_killed_before_a_checkpoint
     let leader = cluster.leader("orders", 0);
     cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(leader, "orders", 0));
     assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0), expected(COUNT)[5..]);
-}
-
-#[test]
-fn eligible_log_replaces_only_an_uncommitted_tail_and_deletes_nothing_for_an_empty_log() {
-    let mut cluster = cluster_after_a_crash();
-    [2, 3].into_iter().for_each(|id| cluster.start_node(id));
-    cluster.wait_isr("orders", 0, &[2, 3]);
-    cluster.produce("orders", 0, &Producer::new(&cluster).batch(0, 1));
-    let follower = if cluster.leader("orders", 0) == 2 { 3 } else { 2 };
-    let succeeds =
-        |start, end, committed, epoch| continues_log(&cluster, follower, [start, end, epoch, committed, epoch]);
-    // Leader epoch 0 ends at offset 10.
-    assert!(succeeds(0, 14, 10, 0), "[DATA_LOSS] a replaced tail would lead");
-    assert!(!succeeds(0, 14, 14, 0), "[DATA_LOSS] a committed tail would be replaced");
-    assert!(succeeds(5, 5, 5, -1));
-    assert!(!cluster.data_dir(follower).join("orders-0/log-start.tmp").exists(), "[DATA_LOSS] the log start has moved");
 }
 
 const TRIM: [&str; 6] = ["topic", "trim", "orders", "--offset", "5", "--yes"];

@@ -19,5 +19,4 @@ mod stop;
 mod streams;
 mod support;
 mod tiered;
-mod upgrade;
 mod usage;

@@ -19,7 +19,7 @@ use jackdaw_protocol::extensions::values::*;
 use jackdaw_protocol::guard::shape::{self, Holds};
 use jackdaw_protocol::guard::{self, Fault, Kind};
 use jackdaw_protocol::log_facts::LogFacts;
-use jackdaw_protocol::messages::BrokerHeartbeatRequest;
+use jackdaw_protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest, ListOffsetsRequest, Request};
 use jackdaw_protocol::problem_report::ProblemReport;
 use jackdaw_protocol::store_report::{StoreReport, TopicReport};
 use jackdaw_protocol::symptom_report::SymptomReport;
@@ -32,6 +32,17 @@ use uuid::Uuid;
 
 const P: PartitionId = (Uuid::from_u128(0xf102_0304_0506_0708_090a_0b0c_0d0e_0f10), 3);
 const Q: PartitionId = (Uuid::from_u128(7), i32::MAX);
+
+/// The fields that were removed, by structure. Their recorded tags stay reserved.
+const REMOVED: &[(StructurePath, &[&str])] = &[
+    ((BrokerRegistrationRequest::KEY, Kind::Request, &[]), &["SUCCESSORS", "SUSPEND"]),
+    ((BrokerHeartbeatRequest::KEY, Kind::Response, &[]), &["OLD_METADATA_VERSION"]),
+    ((ListOffsetsRequest::KEY, Kind::Request, &[]), &["WANTS_LONGER_LOGS"]),
+    (
+        (ListOffsetsRequest::KEY, Kind::Response, &[]),
+        &["COMMITTED_ENDS", "LONGER_LOGS", "RELATIONS", "SUSPENDED", "MISSING_LOGS"],
+    ),
+];
 
 /// The name, tag and content of each recorded field.
 fn recordings() -> impl Iterator<Item = (&'static str, i32, Vec<u8>)> {
@@ -70,9 +81,6 @@ macro_rules! compare_all {
 
 #[test]
 fn every_field_decodes_and_encodes_its_recorded_bytes() {
-    let successor = Successor { partition: P, broker: 2, broker_epoch: 30 };
-    let compared = ComparedLog { partition: P, broker_epoch: 30, last_epoch: 4, end_offset: 90 };
-    let boundary = |offset, epoch| Boundary { offset, epoch };
     let end = LogEnd { last_epoch: Some(4), end_offset: 90 };
     let states = [Intact(end), Recreated, Corrupt(end), Offline, Outdated(end)];
     let reports = states.map(|state| Report { partition: P, leader_epoch: 5, state });
@@ -82,12 +90,11 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         .with_is_suspended(true)
         .with_topics(vec![TopicReport::default().with_name("t".into()).with_downloading(vec![3])]);
     let checked = compare_all! {
-        SUSPECTS, SUSPEND, OFFLINE, FULL, HUNG, DEGRADED, WANTS_COMMITTED_ENDS, SUSPENDED, MISSING_LOGS, WANTS_LOCAL_LOGS,
-            CATCHING_UP => vec![P, Q];
+        SUSPECTS, OFFLINE, FULL, HUNG, DEGRADED, WANTS_COMMITTED_ENDS, WANTS_LOCAL_LOGS, CATCHING_UP => vec![P, Q];
         WANTS_ELECTIONS, WANTS_BALANCER, START_OVER, WANTS_STORE_REPORT, WANTS_LOG_FACTS, WANTS_SCHEMA_AUDIT, COPIED => ();
         UNDELETION_OFF, HEALING_OFF, IS_DEGRADED, WANTS_DELETED_TOPIC_BYTES, WANTS_FULL_BUDGETS, WANTS_PROBLEMS => ();
         WANTS_ABANDONED, IS_ABANDONED => ();
-        METADATA_END, REPLICATED_OFFSET, REMOVAL_OFFSET, LOCAL_START, OLD_METADATA_VERSION, METADATA_VERSION, LOG_REPORTS_TERM,
+        METADATA_END, REPLICATED_OFFSET, REMOVAL_OFFSET, LOCAL_START, METADATA_VERSION, LOG_REPORTS_TERM,
             COPY_IDS_BASE, COPY_IDS_VERSION, REPLICA_COUNT, DELETION_HOLD, UNENFORCED_ACLS, ROLLED_BACK, POSSIBLE_LOSSES,
             CORRUPT_PARTITIONS, DELETED_TOPIC_BYTES, DISCARDED_ACKS, CLOCK => 4711;
         WANTS_DELETED_END, BY_ARRIVAL => ();
@@ -98,14 +105,9 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         REJECTION, CONTROLLER, ABSENT_DIRS => "höst:9093".to_owned();
         MISSED => vec![2, 3];
         WANTS_RECORD_TIMES, RECORD_TIMES => vec![5, -1, i64::MAX];
-        SUCCESSORS => vec![successor];
-        RESUME => vec![Resumption { successor, partition_epoch: 4 }];
+        RESUME => vec![Resumption { partition: P, broker: 2, broker_epoch: 30, partition_epoch: 4 }];
         LOG_REPORTS => encode_reports(&reports);
         COPY_IDS => vec![CopyIds { partition: P, id: 5, next: Some(6) }, CopyIds { partition: Q, id: 7, next: None }];
-        WANTS_LONGER_LOGS => vec![LogPosition { partition: P, start: 10, end: boundary(90, 4), committed: boundary(80, 3) }];
-        COMMITTED_ENDS => vec![boundary(80, 3), boundary(-1, -2)];
-        LONGER_LOGS => vec![compared.clone()];
-        RELATIONS => vec![(compared, 6)];
         POINTER_FORMAT => jackdaw_tiered::diskless::FORMAT;
         POINTERS => vec![Pointer { object: P.0, position: 12, len: 300, crc: 0xfedc_ba98 }; 2];
         COPY_SOURCE => CopySource { cleaned_offset: 70, kept_from: Some(20), epochs: vec![(4, 90), (3, 80)] };
@@ -133,7 +135,9 @@ fn every_field_decodes_and_encodes_its_recorded_bytes() {
         ELECTIONS => reencoded::<Box<RawValue>, _>("ELECTIONS");
         BALANCER => reencoded::<Status, _>("BALANCER");
     };
-    for name in fields::ALL.iter().flat_map(|it| it.1).map(|it| it.name).chain(recordings().map(|it| it.0)) {
+    let is_removed = |name: &&str| REMOVED.iter().any(|(_, names)| names.contains(name));
+    let recorded_names = recordings().map(|it| it.0).filter(|name| !is_removed(name));
+    for name in fields::ALL.iter().flat_map(|it| it.1).map(|it| it.name).chain(recorded_names) {
         assert!(checked.contains(name), "{name} needs a value in this test, and a line in recorded.txt");
     }
 }
@@ -210,6 +214,17 @@ fn no_structure_has_a_tag_twice() {
 }
 
 #[test]
+fn no_field_has_the_tag_of_a_removed_one() {
+    for (path, names) in REMOVED {
+        for name in *names {
+            let (_, tag, _) = recordings().find(|it| it.0 == *name).unwrap();
+            let taken = declared_in(structure(*path)).iter().find(|field| field.tag == tag);
+            assert_eq!(taken.map(|field| field.name), None, "the tag of {name} is reserved");
+        }
+    }
+}
+
+#[test]
 fn a_reader_ignores_what_follows_a_value_or_the_last_whole_entry() {
     let longer = |name| [recorded(name), vec![7]].concat();
     assert_eq!(fields::MIN_ISR.decode(&longer("MIN_ISR")), Ok(2));
@@ -218,8 +233,9 @@ fn a_reader_ignores_what_follows_a_value_or_the_last_whole_entry() {
 
 #[test]
 fn an_entry_with_a_number_out_of_range_is_left_out() {
-    let entries = vec![(P, (i64::MAX, 30_i64)), (Q, (2, 30))].to_packed();
-    assert_eq!(fields::SUCCESSORS.decode(&entries), Ok(vec![Successor { partition: Q, broker: 2, broker_epoch: 30 }]));
+    let entries = vec![((P, i64::MAX), (30_i64, 4_i64)), ((Q, 2), (30, 4))].to_packed();
+    let in_range = Resumption { partition: Q, broker: 2, broker_epoch: 30, partition_epoch: 4 };
+    assert_eq!(fields::RESUME.decode(&entries), Ok(vec![in_range]));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use jackdaw_broker_core::metadata::catalog::Catalog;
 use jackdaw_broker_core::metadata::election::rules;
 use jackdaw_broker_core::metadata::image::{Image, PartitionImage};
 use jackdaw_broker_core::metadata::record::{ElectionDefaults, Endpoint};
+use jackdaw_broker_core::metadata::record_versions::READS;
 use uuid::Uuid;
 
 use crate::disk::{Entry, Log};
@@ -205,7 +206,12 @@ impl Node {
             listeners: vec![listener],
             dirs: self.dirs(),
             previous_epoch: -1,
-            extras: Extras { message_max_bytes: 1, min_insync_replicas: Some(self.min_isr), ..Extras::default() },
+            extras: Extras {
+                message_max_bytes: 1,
+                min_insync_replicas: Some(self.min_isr),
+                reads: READS,
+                ..Extras::default()
+            },
         }
     }
 

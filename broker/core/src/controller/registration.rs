@@ -1,7 +1,7 @@
 //! Decides on the registration, the heartbeats and the removal of brokers. Pure: each function takes the metadata and a
 //! request, and returns the records to commit, or an error.
 
-pub mod successors;
+pub mod resumptions;
 pub mod suspects;
 
 use std::collections::BTreeMap;
@@ -228,6 +228,14 @@ fn validate(image: &Image, cluster_id: &str, request: &RegistrationRequest) -> R
     if request.listeners.is_empty() {
         return invalid("it has no listener");
     }
+    if request.extras.message_max_bytes == 0 {
+        return invalid("it does not report its message.max.bytes: only Jackdaw brokers can join this cluster");
+    }
+    if request.extras.reads < record_versions::OLDEST_PEER {
+        return invalid(
+            "its release is too old for a rolling upgrade: start it with the release of the active controller",
+        );
+    }
     if request.extras.reads < record_versions::of(image) {
         return invalid(
             "its release cannot read the metadata of this cluster: start it with the release of the other nodes, or a later one",
@@ -237,9 +245,6 @@ fn validate(image: &Image, cluster_id: &str, request: &RegistrationRequest) -> R
         return invalid(&unsupported.to_string());
     }
     check_reachable(image, request)?;
-    if request.extras.message_max_bytes == 0 {
-        return invalid("it does not report its message.max.bytes: only Jackdaw brokers can join this cluster");
-    }
     if request.dirs.iter().any(|dir| dir.as_u128() < 100) {
         return invalid("log directory ids below 100 are reserved");
     }

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use super::image::Image;
-use super::mirrors::MirrorState;
 use super::record::Record;
 use super::{backups, deleted_topics, tiered};
 use crate::config::protection;
@@ -16,10 +15,11 @@ use crate::config::remote::BACKUP;
 /// logs for elections. Generation 6 reads backups, and tiers the topics of mirrors. Generation 7 has no new metadata record, and
 /// confirms a smaller ISR. Generation 8 reads soft deletions, and protects topics. Generation 9 forwards the writes of mirror topics.
 pub const READS: u16 = 9;
+/// The generation of the oldest release from which a rolling upgrade starts. A broker of an earlier generation cannot register,
+/// because it relies on requests that this release does not serve.
+pub const OLDEST_PEER: u16 = 8;
 /// A replica of an earlier generation would forget the forwarded producers when its mirror stops.
 pub const FORWARDS: u16 = 9;
-/// A node of an earlier generation lowers no group offsets after a mirror's rewind, and its snapshots omit the truncations.
-const KEEPS_REWINDS: u16 = 5;
 /// A leader of an earlier generation would rewind a mirror below its tiered records.
 const TIERS_MIRRORS: u16 = 6;
 
@@ -129,9 +129,6 @@ pub fn check(
     own: i32,
     voters: impl FnOnce() -> BTreeMap<i32, Option<u16>>,
 ) -> Result<(), Unread> {
-    if records.iter().any(|record| begins_rewind(image, record)) {
-        return check_rewind(image, own, voters());
-    }
     let needed = of_command(image, records);
     if needed == 0 || needed <= of(image) {
         return Ok(());
@@ -147,14 +144,6 @@ pub fn check(
     }
 }
 
-/// Whether all nodes keep the truncations of a rewind. Every node can read its record, so a voter that is down does not
-/// hold up a failback.
-pub fn check_rewind(image: &Image, own: i32, voters: BTreeMap<i32, Option<u16>>) -> Result<(), Unread> {
-    let mut nodes = with_brokers(image, voters).into_iter();
-    let earlier = nodes.find(|(node, reads)| *node != own && reads.is_some_and(|reads| reads < KEEPS_REWINDS));
-    earlier.map_or(Ok(()), |(node, _)| Err(Unread { node }))
-}
-
 /// Adds the generations of the registered brokers to those of `nodes`.
 fn with_brokers(image: &Image, mut nodes: BTreeMap<i32, Option<u16>>) -> BTreeMap<i32, Option<u16>> {
     for (id, known) in image.brokers.iter() {
@@ -162,11 +151,6 @@ fn with_brokers(image: &Image, mut nodes: BTreeMap<i32, Option<u16>>) -> BTreeMa
         *reads = (*reads).max(Some(known.registration.reads));
     }
     nodes
-}
-
-fn begins_rewind(image: &Image, record: &Record) -> bool {
-    let Record::MirrorTopicChanged { id, topic: Some(next) } = record else { return false };
-    next.state == MirrorState::Rewinding && image.mirrors.topic(*id).is_none_or(|topic| topic.state != next.state)
 }
 
 #[cfg(test)]

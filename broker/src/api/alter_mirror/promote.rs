@@ -92,14 +92,14 @@ impl Promote {
 }
 
 /// The request as the client's, for the controller.
-pub(super) fn as_client(request: &AlterMirrorRequest, ctx: &Context<'_>) -> Result<EnvelopeRequest, Failure> {
+fn as_client(request: &AlterMirrorRequest, ctx: &Context<'_>) -> Result<EnvelopeRequest, Failure> {
     let mut body = BytesMut::new();
     let encoded = request.encode(&mut body, ctx.api_version);
     encoded.map_err(|error| Failure::with(ResponseError::InvalidRequest, error.to_string()))?;
     Ok(envelope::<AlterMirrorRequest>(ctx, &body.freeze()))
 }
 
-pub(super) async fn forward(
+async fn forward(
     broker: &Arc<Broker>,
     request: &EnvelopeRequest,
     version: i16,

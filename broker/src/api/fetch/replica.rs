@@ -13,8 +13,6 @@ use crate::broker::Broker;
 use crate::partition::Partition;
 use crate::partition::fetch_set::{FollowerFlags, Round};
 
-/// The metadata generation (`record_versions`) from which followers accept pointers to diskless objects instead of records.
-const POINTERS_SINCE: u16 = 6;
 /// The replica id of a tool that reads from every replica, such as `kafka-replica-verification.sh`.
 pub(super) const DEBUGGING: i32 = -2;
 
@@ -69,14 +67,9 @@ pub(super) fn flags(request: &FetchRequest) -> FollowerFlags {
 
 /// Counts the bytes of diskless partitions that a response carries as records instead of pointers.
 #[inline(never)]
-pub(super) fn count_fallback(broker: &Broker, follower: i32, round: &Round) {
+pub(super) fn count_fallback(broker: &Broker, round: &Round) {
     let reads = round.visits.iter().flat_map(|visit| &visit.result).filter(|read| read.is_fallback);
     let bytes: usize = reads.map(|read| read.records.len()).sum();
     let Some(tiering) = broker.tiering.as_ref().filter(|_| bytes > 0) else { return };
     tiering.diskless.stats.fallback_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-    // A follower that supports pointers reports its own reason for fetching records, so report only followers that are too old.
-    if broker.topics.image().brokers.get(&follower).is_some_and(|it| it.registration.reads < POINTERS_SINCE) {
-        let cause = format!("broker {follower} runs an earlier release, so it fetches from this broker: upgrade it");
-        tiering.diskless.stats.report(cause, broker.clock.monotonic());
-    }
 }

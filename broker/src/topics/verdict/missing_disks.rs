@@ -84,7 +84,7 @@ pub(super) fn find(hosting: &Hosting, image: &Image) {
     if missing.is_empty() && stored.disks.is_empty() {
         return;
     }
-    let (lacked_disk, mut returned) = (stored.disks.iter().any(|id| is_absent(&id)), HashSet::new());
+    let lacked_disk = stored.disks.iter().any(|id| is_absent(&id));
     for (id, log) in dirs(hosting).flat_map(|dir| logs_of(image, dir)) {
         // An earlier startup may have created this log in place of the missing one.
         let is_replacement =
@@ -96,14 +96,11 @@ pub(super) fn find(hosting: &Hosting, image: &Image) {
         let (is_unproven, is_eligible) = (lacked_disk && is_replacement, is_eligible(image, id, node));
         if is_current && (is_eligible || !is_unproven) {
             missing.remove(&id);
-        } else if !is_eligible && !is_unproven {
-            returned.insert(id);
         }
     }
     let state = &hosting.verdicts.missing_logs;
     state.is_any_eligible.store(missing.iter().any(|id| is_eligible(image, *id, node)), Ordering::Relaxed);
     *state.partitions.lock() = missing;
-    state.returned.get_or_init(|| returned);
     if !absent.is_empty() {
         state.description.get_or_init(|| describe(hosting, image, &absent));
     }

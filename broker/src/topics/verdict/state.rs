@@ -47,8 +47,6 @@ pub(crate) struct MissingLogs {
     /// The ids of the missing directories. Held across IO.
     pub(super) disks: Mutex<Vec<String>>,
     pub(super) is_store_due: AtomicBool,
-    /// Those that are no longer eligible, and whose original logs have returned with their disk.
-    pub(super) returned: OnceLock<HashSet<PartitionId>>,
     /// The missing directories, for an operator.
     pub(super) description: OnceLock<String>,
 }
@@ -56,11 +54,6 @@ pub(crate) struct MissingLogs {
 impl MissingLogs {
     pub(crate) fn contains(&self, id: PartitionId) -> bool {
         self.partitions.lock().contains(&id)
-    }
-
-    /// Whether this replica's log is no evidence of what the replica had before its disk vanished.
-    pub(crate) fn lacks_disk(&self, id: PartitionId) -> bool {
-        self.contains(id) && !self.returned.get().is_some_and(|returned| returned.contains(&id))
     }
 
     /// Whether a missing directory may have a newer log of this replica.

@@ -11,7 +11,6 @@ use jackdaw_broker_core::controller::registration::suspects;
 use jackdaw_broker_core::controller::registration::{self, Heartbeat, RegistrationError, RegistrationRequest};
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_broker_core::metadata::record::Record;
-use jackdaw_broker_core::metadata::record_versions::READS;
 use uuid::Uuid;
 
 use super::{CONTROLLER, DEFAULTS, Event, Message, Mistake, NODES, PARTITIONS, TOPIC_ID, World, trouble};
@@ -85,9 +84,6 @@ impl World {
         let presence = self.liveness.presence(self.now, wish.broker);
         let mut wish = wish.clone();
         wish.extras.min_insync_replicas = self.told(wish.extras.min_insync_replicas);
-        if self.catalog.image().features.contains_key(ELECTION_FEATURE) {
-            wish.extras.reads = READS;
-        }
         match registration::register(self.catalog.image(), CLUSTER, presence, &wish, DEFAULTS) {
             Ok(granted) => {
                 let removals = suspects::removals(self.catalog.image(), &wish, reported, DEFAULTS);

@@ -17,8 +17,6 @@ use crate::metadata::record::Record;
 use crate::metadata::tiered;
 
 const IS_FINAL: &str = "nothing is copied to it any more";
-/// The generation (`record_versions`) from which leaders report their comparisons.
-const COMPARES: u16 = 5;
 
 /// What an action does with one topic.
 enum Step {
@@ -147,21 +145,20 @@ pub fn rewind(
 /// A partition of a diverged topic, or one that a failback has adopted, has not been compared with the source yet.
 pub fn check_compared(image: &Image, name: &str, topics: &[String]) -> Result<(), MirrorError> {
     let named: BTreeSet<&str> = topics.iter().map(String::as_str).collect();
-    let compares = |leader: i32| image.brokers.get(&leader).is_none_or(|it| it.registration.reads >= COMPARES);
     for (id, mirrored) in image.mirrors.topics_of(name) {
         let topic = image.topic_by_id(id).filter(|topic| named.is_empty() || named.contains(&*topic.name));
         let Some(topic) = topic else { continue };
         // Its rewind keeps no copy of the tiered records, so the operator has to see all that diverge.
         let has_tiered_divergence =
             tiered::is_enabled(&topic.configs) && mirrored.partitions.iter().any(|it| it.diverged_at.is_some());
-        for (index, partition) in (0..).zip(&topic.partitions) {
+        for (index, _) in (0..).zip(&topic.partitions) {
             let is_pending = match (mirrored.state, cause(mirrored)) {
                 (Failed, Some(Cause::Diverged)) => !mirrored.partition(index).is_done,
                 (Failed, Some(Cause::TombstonesExpired)) => has_tiered_divergence && !mirrored.partition(index).is_done,
                 (Mirroring, _) => !mirrored.partition(index).is_matched(),
                 _ => false,
             };
-            if is_pending && compares(partition.leader) {
+            if is_pending {
                 return Err(MirrorError::Invalid(format!(
                     "partition {index} of topic {} has not been compared with the source, so it is unknown what a rewind \
                      would delete: retry once it has a leader in both clusters; `jackdaw mirror describe` shows any error",

@@ -24,8 +24,6 @@ use super::RegistrationRequest;
 /// The most replicas that one registration reports, and that one command changes. A broker with more repeats its
 /// registration.
 pub const REPORTED_AT_ONCE: usize = 10_000;
-/// The first generation of metadata records in which brokers report their logs for a comparison.
-const COMPARES_SINCE: u16 = 5;
 
 /// Whether the broker's replica could be elected without a comparison of logs, and another replica exists.
 pub fn is_counted_on(partition: &PartitionImage, broker: i32) -> bool {
@@ -79,16 +77,8 @@ pub fn removals(
         }
     } else if is_restart && known.epoch != request.previous_epoch {
         let is_static_caching = known.write_caching || request.extras.write_caching;
-        let reads = |replica: &i32| match *replica == broker {
-            true => Some(request.extras.reads),
-            false => image.brokers.get(replica).map(|other| other.registration.reads),
-        };
-        // The registration record removes every replica except the last eligible one. That one is suspect only if no
-        // replica runs an earlier release, because otherwise no comparison of logs could follow.
-        let is_suspect = |partition: &PartitionImage| {
-            partition.isr.iter().chain(partition.elr()).eq([&broker])
-                && partition.replicas.iter().filter_map(reads).all(|reads| reads >= COMPARES_SINCE)
-        };
+        // The registration record removes every replica except the last eligible one.
+        let is_suspect = |partition: &PartitionImage| partition.isr.iter().chain(partition.elr()).eq([&broker]);
         // The registration record would move a member of the ELR to the last known ELR, as if it lacked a disk, so it
         // is removed here first.
         let would_be_listed =
@@ -165,7 +155,7 @@ fn with_missing_disk(partition: &PartitionImage, broker: i32, min_isr: i32) -> O
 
 /// The partition's state after `broker` has left its ISR and ELR; `None` if the broker is in neither, or has the only
 /// replica.
-pub(super) fn without(
+fn without(
     image: &Image,
     topic: &TopicImage,
     index: usize,

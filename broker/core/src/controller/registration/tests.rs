@@ -25,7 +25,7 @@ fn request_of(broker: i32) -> RegistrationRequest {
         }],
         dirs: vec![Uuid::from_u128(500 + id)],
         previous_epoch: -1,
-        extras: Extras { message_max_bytes: 1000, ..Extras::default() },
+        extras: Extras { message_max_bytes: 1000, reads: record_versions::READS, ..Extras::default() },
     }
 }
 
@@ -150,6 +150,20 @@ fn other_cluster_id_copied_disk_and_invalid_fields_are_rejected() {
     assert!(
         rejected(RegistrationRequest { extras: Extras::default(), ..request_of(4) }).contains("only Jackdaw brokers")
     );
+}
+
+#[test]
+fn broker_whose_release_is_too_old_for_a_rolling_upgrade_is_rejected() {
+    let (catalog, _) = three_brokers();
+    let restart = |generation: u16| {
+        let mut request = restarted_request(1, -1);
+        request.extras.reads = generation;
+        register(catalog.image(), "c", Presence::Gone, &request, DEFAULTS)
+    };
+    // The last build of 0.1.0 reports generation 6, and 0.3.0 reports generation 8.
+    let error = restart(6).unwrap_err().to_string();
+    assert!(error.contains("broker 1 is rejected: its release is too old for a rolling upgrade"), "{error}");
+    assert!(restart(8).is_ok());
 }
 
 #[test]

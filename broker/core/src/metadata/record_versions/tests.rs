@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::controller::testing::{Cluster, registered, registration};
-use crate::metadata::mirrors::{Mirror, MirrorTopic};
+use crate::metadata::mirrors::Mirror;
 use crate::metadata::record::Registration;
 use crate::metadata::snapshot;
 
@@ -47,12 +47,4 @@ fn the_generation_stays_after_the_last_mirror_or_tiered_topic_is_deleted() {
         assert!(bytes.starts_with(format!("{{\"v\":{generation},").as_bytes()), "an earlier release rejects it");
         assert_eq!([of(cluster.image()), of(&snapshot::decode(&bytes).unwrap())], [generation; 2]);
     }
-}
-
-#[test]
-fn a_rewind_is_rejected_while_a_node_would_forget_its_truncations() {
-    let topic = Some(MirrorTopic { state: MirrorState::Rewinding, ..MirrorTopic::default() });
-    let rewind = [Record::MirrorTopicChanged { id: uuid::Uuid::from_u128(7), topic }];
-    let with_voter = |reads| check(Cluster::of(1).image(), &rewind, 1, || [(2, reads)].into());
-    assert_eq!([Some(4), Some(5), None].map(with_voter), [Err(Unread { node: 2 }), Ok(()), Ok(())]);
 }

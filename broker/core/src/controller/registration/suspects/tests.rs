@@ -20,7 +20,7 @@ fn registration_request(broker: i32) -> RegistrationRequest {
         listeners: Vec::new(),
         dirs: vec![Uuid::from_u128(1000)],
         previous_epoch: -1,
-        extras: Extras { reads: COMPARES_SINCE, ..Extras::default() },
+        extras: Extras::default(),
     }
 }
 
@@ -102,17 +102,6 @@ fn replaced_disk_needs_no_record_before_the_registration() {
     cluster.isr("t", 0, &[1, 2, 3]);
     let id = cluster.image().topic("t").unwrap().id;
     assert_eq!(removals(cluster.image(), &registration_request(1), &[(id, 0)], DEFAULTS), []);
-}
-
-#[test]
-fn last_eligible_replica_with_write_caching_stays_while_another_runs_an_earlier_release() {
-    let mut cluster = cluster();
-    cluster.configure("t", "write.caching", "true");
-    registered(1, Registration { reads: 4, ..registration(1, 1) }).iter().for_each(|record| cluster.apply(record));
-    fence_all(&mut cluster);
-    restart(&mut cluster, 2, &[]);
-    restart(&mut cluster, 3, &[]);
-    assert_eq!(cluster.partition("t", 0).leader, 3);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use jackdaw_broker_core::controller::registration::suspects::{REPORTED_AT_ONCE, 
 use jackdaw_broker_core::metadata::eligibility::crash_wait;
 use jackdaw_broker_core::metadata::image::PartitionImage;
 use jackdaw_protocol::extensions::fields::{self, Extended};
-use jackdaw_protocol::extensions::values::{Resumption, Successor};
+use jackdaw_protocol::extensions::values::Resumption;
 use jackdaw_storage::LogDir;
 use serde::Deserialize;
 use uuid::Uuid;
@@ -65,8 +65,12 @@ fn entry(broker: &Broker, replica: &Replica) -> Option<Resumption> {
     let holds = (partition.leader, partition.leader_epoch) == (PartitionImage::NO_LEADER, replica.leader_epoch)
         && !is_counted_on(partition, broker.node_id())
         && broker.topics.partition_by_id(id.0, id.1)?.log().log_end_offset() == replica.end_offset;
-    let successor = Successor { partition: id, broker: broker.node_id(), broker_epoch: broker.lifecycle.epoch() };
-    holds.then_some(Resumption { successor, partition_epoch: partition.partition_epoch })
+    holds.then_some(Resumption {
+        partition: id,
+        broker: broker.node_id(),
+        broker_epoch: broker.lifecycle.epoch(),
+        partition_epoch: partition.partition_epoch,
+    })
 }
 
 fn read(dir: &LogDir) -> Option<Stored> {
