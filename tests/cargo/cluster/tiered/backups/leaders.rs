@@ -26,16 +26,19 @@ pub(super) fn leader_other_than(cluster: &Cluster, former: i32) -> (i32, Client)
 fn a_new_leader_continues_the_backup_and_a_restore_brings_back_all_replicas() {
     let (bucket, mut table) = (Bucket::new(), Table::default());
     let mut cluster = start(bucket.cluster(3).set("min.insync.replicas", 2));
-    cluster.create_topic(TABLE, 1, 3, COMPACTED);
-    let (first, mut client) = leader_other_than(&cluster, 0);
-    for key in 0..20 {
-        table.put(&mut client, &(key % 15).to_string());
+    let configs = Vec::from_iter(COMPACTED.iter().copied().filter(|(name, _)| *name != ENABLE));
+    cluster.create_topic(TABLE, 1, 3, &configs);
+    for write in 0..20 {
+        table.produce(&cluster, &(write % 15).to_string(), Some(&format!("{write:<400}")));
     }
+    let (first, mut client) = leader_other_than(&cluster, 0);
+    // The backup begins as one object. If it had several small ones, the next update could merge them, and upload them again.
+    requests::alter_topic(&mut client, TABLE, &[(ENABLE, "true")]);
     wait_backed_up(&bucket, &mut client, TABLE);
     cluster.stop(first);
     let before = objects(&bucket, "segment");
     let (second, mut client) = leader_other_than(&cluster, first);
-    table.write(&mut client, "3", None, None);
+    table.produce(&cluster, "3", None);
     let end = wait_backed_up(&bucket, &mut client, TABLE);
     let added = objects(&bucket, "segment").into_iter().filter(|path| !before.contains(path));
     assert!(added.map(|path| path.metadata().unwrap().len()).sum::<u64>() < 1000);

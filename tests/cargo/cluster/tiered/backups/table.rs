@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jackdaw_protocol::records;
 use jackdaw_test_support::batch::{self, Batch};
 use jackdaw_test_support::messages::TransactionalId;
-use jackdaw_test_support::{Client, DATA_LOSS, requests, transactions};
+use jackdaw_test_support::{Client, Cluster, DATA_LOSS, requests, transactions};
 
 use crate::tiered::restore::wait_served;
 use crate::tiered::support::until;
@@ -27,10 +27,14 @@ pub(super) struct Table {
     pub(super) start: i64,
 }
 
+fn batch_of(key: &str, value: Option<&str>) -> Batch {
+    value.map_or_else(|| Batch::tombstone(key), |value| Batch::of([value]).key(key))
+}
+
 impl Table {
     /// Returns the offset.
     pub(super) fn write(&mut self, client: &mut Client, key: &str, value: Option<&str>, producer: Option<i64>) -> i64 {
-        let mut batch = value.map_or_else(|| Batch::tombstone(key), |value| Batch::of([value]).key(key));
+        let mut batch = batch_of(key, value);
         if let Some(id) = producer {
             let sequence = self.writes.values().filter(|write| write.producer == producer).count();
             batch = batch.producer(id, 0, sequence as i32).transactional();
@@ -42,6 +46,18 @@ impl Table {
         self.writes
             .insert(response.base_offset, Write { key: key.to_owned(), value: value.map(str::to_owned), producer });
         response.base_offset
+    }
+
+    /// Writes to the current leader, and retries as a producer does. A leader fails a write while it reaches neither the active
+    /// controller nor a follower, as during the election of a controller. The table must have no transactions.
+    pub(super) fn produce(&mut self, cluster: &Cluster, key: &str, value: Option<&str>) {
+        let first = self.writes.last_key_value().map_or(0, |(offset, _)| offset + 1);
+        let acknowledged = cluster.produce(TABLE, 0, &batch_of(key, value));
+        assert!(acknowledged >= first, "{DATA_LOSS} offset {acknowledged} was acknowledged twice");
+        // The attempts that failed may have been appended too.
+        for offset in first..=acknowledged {
+            self.writes.insert(offset, Write { key: key.to_owned(), value: value.map(str::to_owned), producer: None });
+        }
     }
 
     /// Writes a value that fills half a segment.
