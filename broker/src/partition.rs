@@ -133,6 +133,7 @@ pub struct Partition {
     isr_membership: isr_membership::IsrMembership,
     config: ArcSwap<TopicConfig>,
     retention_history: Mutex<RetentionHistory>,
+    setting_aside: Mutex<()>,
     settings: BatchSettings,
     is_diskless: AtomicBool,
     mirror: MirrorState,
@@ -187,6 +188,7 @@ impl Partition {
             commits_after_sync: AtomicBool::new(is_internal(&topic)),
             sync_required_below: AtomicI64::new(sync_required_below),
             retention_history: Mutex::new(RetentionHistory::new(log.size_bytes() > 0)),
+            setting_aside: Mutex::new(()),
             is_diskless: AtomicBool::new(config.is_diskless() && !is_internal(&topic)),
             topic,
             topic_id,
@@ -378,6 +380,11 @@ impl Partition {
     /// What this replica remembers of its earlier retention. The lock must not be held across IO.
     pub(crate) fn retention_history(&self) -> MutexGuard<'_, RetentionHistory> {
         self.retention_history.lock()
+    }
+
+    /// Held while expired records are set aside, which blocks. Local and tiered retention may find the same records concurrently.
+    pub(crate) fn lock_setting_aside(&self) -> MutexGuard<'_, ()> {
+        self.setting_aside.lock()
     }
 
     /// Puts a changed topic configuration into effect. It never waits: it leaves the mirror mode to [`Partition::try_update_role`].

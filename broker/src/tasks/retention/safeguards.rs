@@ -105,6 +105,8 @@ pub(crate) fn set_aside(
     end: i64,
     now_ms: i64,
 ) -> Result<(), StorageError> {
+    // The history must show what a concurrent call has set aside, or these records would be kept twice.
+    let _alone = partition.lock_setting_aside();
     let log = partition.log();
     let start = log.local_start_offset();
     let interval_ms = i64::try_from(broker.config().log_retention_check_interval_ms).unwrap_or(i64::MAX);
