@@ -9,6 +9,7 @@
 //! - [`balancer`]: the balancer. [`internal_topics`]: the configs that the coordinators' topics must keep.
 //! - [`default_min_isr`]: how the default `min.insync.replicas` of a replicated topic is stored.
 //! - [`describe`]: the output of DescribeConfigs. [`dynamic`]: the settings that can change while the broker runs.
+//! - `timer_caps`: the internal settings with which tests shorten fixed timers.
 
 mod advertised;
 pub mod alter;
@@ -45,6 +46,7 @@ pub mod table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod throttled;
+mod timer_caps;
 mod tls;
 pub mod topic;
 mod transactions;
@@ -62,6 +64,7 @@ pub use quorum::Voter;
 pub use roles::Roles;
 pub use sources::{ConfigSources, read_file, read_named_file};
 pub use sources::{PLACEHOLDER_HEADER, is_placeholder, mounts::is_in_image, volumes::unused_volumes};
+pub use timer_caps::TimerCaps;
 pub use topic::{CompressionType, MirrorMode, TopicConfig};
 pub use transactions::TransactionSettings;
 pub use values::Values;

@@ -127,7 +127,7 @@ fn safeguards(ctx: &Context<'_>) -> DescribeNodeResponse {
     let may_read_log = ctx.would_be_allowed(Operation::Alter, ResourceType::Cluster, CLUSTER);
     DescribeNodeResponse::default()
         .with_field(fields::CLOCK, broker.clock.now_ms())
-        .with_field(fields::SYMPTOMS, Json::of(&symptoms::report(may_read_log)))
+        .with_field(fields::SYMPTOMS, Json::of(&symptoms::report(may_read_log, config.timer_caps.symptom_silence)))
         .with_nondefault(fields::DISCARDED_ACKS, discarded.map_or(0, |it| it.records))
         .with_field(fields::DEGRADED_DIRS, (!degraded.is_empty()).then(|| Json::of(&degraded)))
         .with_field(fields::RECOVERED_DIRS, (!recovered.is_empty()).then(|| Json::of(&recovered)))

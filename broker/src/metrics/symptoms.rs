@@ -71,8 +71,8 @@ fn add(code: i16, count: u64, api: Option<&'static str>, message: Option<String>
     (symptom.api, symptom.message) = (api, message);
 }
 
-/// The errors that still recur.
-pub(crate) fn report(with_messages: bool) -> Vec<SymptomReport> {
+/// The errors that still recur. One that has not occurred for `silence_cap` has ended in any case.
+pub(crate) fn report(with_messages: bool, silence_cap: Duration) -> Vec<SymptomReport> {
     let (symptoms, now) = (SYMPTOMS.lock(), CLOCK.monotonic());
     let ms_ago = |time: Duration| u64::try_from(now.saturating_sub(time).as_millis()).unwrap_or(u64::MAX);
     let report = |(code, symptom): (&i16, &Symptom)| SymptomReport {
@@ -83,7 +83,8 @@ pub(crate) fn report(with_messages: bool) -> Vec<SymptomReport> {
         api: symptom.api.map(str::to_owned),
         message: symptom.message.clone().filter(|_| with_messages),
     };
-    symptoms.iter().filter(|(_, symptom)| symptom.recurrence.continues(now)).map(report).collect()
+    let continues = |it: &Recurrence| it.continues(now) && now.saturating_sub(it.last) < silence_cap;
+    symptoms.iter().filter(|(_, symptom)| continues(&symptom.recurrence)).map(report).collect()
 }
 
 #[cfg(test)]

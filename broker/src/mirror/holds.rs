@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
+use jackdaw_broker_core::config::Config;
 use jackdaw_broker_core::group::GroupId;
 use jackdaw_broker_core::metadata::image::Image;
 use parking_lot::Mutex;
@@ -41,6 +42,7 @@ impl Holds {
     /// the next first member waits for a reading of its own, unless this one only `asks_for_id`.
     pub(crate) fn check(
         &self,
+        config: &Config,
         image: &Image,
         groups: &Groups,
         group: &str,
@@ -67,8 +69,9 @@ impl Holds {
         if holder.is_some() || asks_for_id {
             state.attempts.insert(key, (first, now));
         }
+        let log_at = first + LOG_AFTER.min(config.timer_caps.mirror_hold_warning);
         if let Some((mirror, _)) = holder
-            && earlier.is_some_and(|(_, latest)| (latest..now).contains(&(first + LOG_AFTER)))
+            && earlier.is_some_and(|(_, latest)| (latest..now).contains(&log_at))
         {
             tracing::warn!(
                 mirror,

@@ -71,6 +71,7 @@ pub struct Tls {
     greeters: Option<HandshakeThreads>,
     /// Empty during startup, when [`Tls::restore`] applies the settings.
     watched: OnceLock<Watched>,
+    step_timeout: Duration,
 }
 
 /// The configuration of the running broker.
@@ -100,9 +101,14 @@ impl fmt::Debug for Dial {
 /// An accepted connection, and the principal of its client certificate, if that authenticates it.
 pub(crate) type Admitted = (Stream, Option<Principal>);
 
+/// The time that a client has for each step of authentication.
+pub(crate) fn step_timeout(config: &Config) -> Duration {
+    limits::LOGIN.min(config.timer_caps.authentication_step)
+}
+
 /// The deadline of a step of authentication that begins now, if all steps must end by `deadline`.
-pub(crate) fn step_deadline(deadline: Instant) -> Instant {
-    tokio::time::sleep(limits::LOGIN).deadline().min(deadline)
+pub(crate) fn step_deadline(timeout: Duration, deadline: Instant) -> Instant {
+    tokio::time::sleep(timeout).deadline().min(deadline)
 }
 
 /// Why a TLS handshake has failed.
@@ -166,6 +172,7 @@ impl Tls {
             complaints,
             greeters: greeters.transpose()?,
             watched: OnceLock::new(),
+            step_timeout: step_timeout(config),
         };
         tls.restore(config, required)?;
         Ok(tls)
@@ -313,16 +320,17 @@ impl Tls {
     /// The handshake has failed or timed out, or the certificate maps to no principal.
     async fn take(&self, stream: TcpStream, listener: &str, deadline: Instant) -> Result<Admitted, Failure> {
         let Some(endpoint) = self.endpoints.get(listener) else { return Ok((Stream::Plain(stream), None)) };
-        if timeout_at(step_deadline(deadline), self.apply_dynamic()).await.is_err() {
+        let next_deadline = || step_deadline(self.step_timeout, deadline);
+        if timeout_at(next_deadline(), self.apply_dynamic()).await.is_err() {
             return Err(Failure::Ended(NOT_LOADED.to_owned()));
         }
         let Some((server, greeters)) = endpoint.server().zip(self.greeters.as_ref()) else {
             return Err(Failure::Ended(NOT_LOADED.to_owned()));
         };
-        let timed_out = |_| Failure::Refused(format!("the TLS handshake timed out after {:?}", limits::LOGIN));
-        let hello = timeout_at(step_deadline(deadline), check_hello(&stream)).await.map_err(timed_out)?;
+        let timed_out = |_| Failure::Refused(format!("the TLS handshake timed out after {:?}", self.step_timeout));
+        let hello = timeout_at(next_deadline(), check_hello(&stream)).await.map_err(timed_out)?;
         hello.map_err(|error| Failure::of(&error))?;
-        let handshake = timeout_at(step_deadline(deadline), greeters.shake_hands(stream, server.clone()));
+        let handshake = timeout_at(next_deadline(), greeters.shake_hands(stream, server.clone()));
         let stream = handshake.await.map_err(timed_out)?.map_err(|error| Failure::of(&error))?;
         let certificate =
             stream.get_ref().1.peer_certificates().and_then(|chain| chain.first()).filter(|_| endpoint.login.is_none());

@@ -24,7 +24,7 @@ impl Partition {
         // matters if the leader's disk hangs.
         let offset = if self.commits_after_sync.load(Ordering::Relaxed) { acks_1_end } else { end };
         state.note_requests(|follower| view.last_request(follower));
-        state.hand_over((offset, end), view.now(), view.lag_max())
+        state.hand_over((offset, end), view.now(), view.handover_silence(), view.lag_max())
     }
 
     /// Whether the records below `end`, which were just appended in `epoch` with acks=1, may be acknowledged without the ISR.

@@ -108,6 +108,7 @@ pub struct View {
     node_epoch: AtomicI64,
     clock: Arc<Clock>,
     lag_max: Duration,
+    handover_silence: Duration,
     /// `replica.stall.time.max.ms`, or `u64::MAX` if slow replicas are not removed.
     stall_max_ms: AtomicU64,
     client_access: AtomicU8,
@@ -165,6 +166,7 @@ impl View {
             node_epoch: AtomicI64::new(-1),
             clock,
             lag_max: Duration::from_millis(config.replica_lag_time_max_ms),
+            handover_silence: limits::HANDOVER_SILENCE.min(config.timer_caps.handover_silence),
             stall_max_ms: AtomicU64::new(millis_or_max(Settings::of(config).stall_max)),
             client_access: AtomicU8::new(ClientAccess::Open as u8),
             session: Duration::from_millis(config.broker_session_timeout_ms),
@@ -325,6 +327,11 @@ impl View {
     /// `replica.lag.time.max.ms`.
     pub(crate) fn lag_max(&self) -> Duration {
         self.lag_max
+    }
+
+    /// How long a handover waits for a follower that sends no request.
+    pub(crate) fn handover_silence(&self) -> Duration {
+        self.handover_silence
     }
 
     /// `replica.stall.time.max.ms`.

@@ -44,7 +44,8 @@ async fn upload(
     if !is_managed || !partition.leads_in(leader_epoch) || !tiering.checkpoints.is_confirmed(owner) {
         return Ok(());
     }
-    let snapshot = broker.schemas.current().await?;
+    let caps = broker.config().timer_caps;
+    let snapshot = broker.schemas.current(caps).await?;
     let id = SchemasId { topic_id: snapshot.topic_id, owner: owner.number, leader_epoch, end_offset: snapshot.offset };
     let is_due = id.topic_id == partition.topic_id() && uploaded.is_none_or(|(last, _)| last != id);
     // A restore would take the schemas of a copy of the cluster for the owner's.

@@ -67,7 +67,8 @@ impl Requests {
                 {
                     return Ok(known.body);
                 }
-                schemas.current().await.map_err(unavailable)?
+                let caps = self.broker.config().timer_caps;
+                schemas.current(caps).await.map_err(unavailable)?
             }
         };
         let outcome = self.decide(&snapshot, &call).await?;
@@ -101,7 +102,8 @@ impl Requests {
             let (snapshot, outcome) = match decided.take() {
                 Some(decided) => decided,
                 None => {
-                    let snapshot = schemas.current().await.map_err(unavailable)?;
+                    let caps = self.broker.config().timer_caps;
+                    let snapshot = schemas.current(caps).await.map_err(unavailable)?;
                     // A deletion that did take effect fails when it is repeated.
                     let outcome = self.decide(&snapshot, call).await.map_err(|error| match is_uncertain {
                         true => Code::Timeout.because(format!("The change may have been applied. Now: {error}")),

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use jackdaw_broker_core::config::TimerCaps;
 use jackdaw_broker_core::controller::recovery;
 use jackdaw_broker_core::metadata::image::Image;
 use jackdaw_broker_core::metadata::losses;
@@ -104,8 +105,8 @@ pub(crate) struct Schemas {
 
 impl Schemas {
     /// A snapshot with every change that was acknowledged before this call, or why there is none.
-    pub(super) async fn current(&self) -> Result<Arc<Snapshot>, String> {
-        self.await_round(LOG_TIMEOUT, |_| false).await
+    pub(super) async fn current(&self, caps: TimerCaps) -> Result<Arc<Snapshot>, String> {
+        self.await_round(LOG_TIMEOUT.min(caps.schema_registry_read), |_| false).await
     }
 
     /// Like [`Schemas::current`], but does not wait during an outage.

@@ -39,6 +39,7 @@ use crate::net::connections::{BUSY, HELD_UP, Refused, Vitals};
 use crate::net::request_budget::Share;
 use crate::net::response_queue::ResponseQueue;
 use crate::net::stream::Stream;
+use crate::net::tls::step_timeout;
 use crate::partition::ClientAccess;
 
 /// Why a connection ends.
@@ -126,7 +127,7 @@ pub(crate) async fn run(
     deadline: Instant,
 ) {
     identify(&vitals.activity, &info, &broker, None);
-    let entry = info.login.as_ref().map(|_| LoginDeadlines::until(deadline));
+    let entry = info.login.as_ref().map(|_| LoginDeadlines::until(deadline, step_timeout(&broker.config())));
     let splitter = Splitter::new(match &entry {
         Some(_) => broker.config().sasl.max_receive_size,
         None => broker.config().socket_request_max_bytes,

@@ -17,17 +17,19 @@ use crate::net::tls::step_deadline;
 /// The deadlines of a connection that has not authenticated yet.
 pub(crate) struct LoginDeadlines {
     step: Pin<Box<Sleep>>,
+    step_timeout: Duration,
     total: Instant,
 }
 
 impl LoginDeadlines {
-    pub(crate) fn until(deadline: Instant) -> LoginDeadlines {
-        LoginDeadlines { step: Box::pin(tokio::time::sleep_until(step_deadline(deadline))), total: deadline }
+    pub(crate) fn until(deadline: Instant, step_timeout: Duration) -> LoginDeadlines {
+        let step = Box::pin(tokio::time::sleep_until(step_deadline(step_timeout, deadline)));
+        LoginDeadlines { step, step_timeout, total: deadline }
     }
 
     /// Gives the client time for its next request.
     pub(crate) fn begin_step(&mut self) {
-        self.step.as_mut().reset(step_deadline(self.total));
+        self.step.as_mut().reset(step_deadline(self.step_timeout, self.total));
     }
 
     /// Ready when the current step, or the whole authentication, has timed out.
@@ -38,7 +40,7 @@ impl LoginDeadlines {
                 true => format!("the client did not authenticate within {:?}", limits::LOGIN_TOTAL),
                 false => format!(
                     "the client sent no request for {:?}: it may not be configured for SASL, or may poll too rarely",
-                    limits::LOGIN
+                    self.step_timeout
                 ),
             },
         })
@@ -47,7 +49,7 @@ impl LoginDeadlines {
     /// The latest time to close the connection. It is extended if `delay`, the wait after a failed authentication, is longer than
     /// the timeout of one step.
     pub(crate) fn end(&self, delay: Duration) -> Instant {
-        self.step.deadline() + delay.saturating_sub(limits::LOGIN)
+        self.step.deadline() + delay.saturating_sub(self.step_timeout)
     }
 }
 

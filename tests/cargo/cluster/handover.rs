@@ -17,6 +17,8 @@ const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const WAITS_AFTER: Duration = Duration::from_millis(300);
 /// A follower on a saturated disk can be silent for this long. It exceeds the time that one PrepareHandover waits.
 const LONG_SYNC: Duration = Duration::from_secs(3);
+/// Shortens the time that a leader waits for a silent follower.
+const SILENCE_MAX_MS: &str = "internal.handover.silence.max.ms";
 
 /// Node 1 is the controller. Broker 2 leads, and broker 3 stays in the ISR while it is paused.
 fn start(options: impl FnOnce(ClusterOptions) -> ClusterOptions) -> Cluster {
@@ -133,7 +135,7 @@ fn controlled_shutdown_waits_for_the_follower() {
 
 #[test]
 fn follower_that_does_not_catch_up_delays_the_change_only_briefly() {
-    let cluster = start(|options| options);
+    let cluster = start(|options| options.set(SILENCE_MAX_MS, 1000));
     cluster.pause(3);
     (1..4).for_each(|number| _ = cluster.produce_to(2, TOPIC, 0, 1, &numbered(number, 1)));
     reassign(&cluster, &[3]);
@@ -142,7 +144,8 @@ fn follower_that_does_not_catch_up_delays_the_change_only_briefly() {
 
 #[test]
 fn leader_accepts_acks_1_until_it_can_name_its_successor() {
-    let cluster = start(|options| options);
+    // Long enough for the healthy follower on a busy host.
+    let cluster = start(|options| options.set(SILENCE_MAX_MS, 4000));
     create_topic(&cluster, "healthy", &[2, 1]);
     cluster.produce("healthy", 0, &numbered(0, 1));
     reassign_topic(&cluster, "healthy", &[1, 2]);
@@ -170,11 +173,16 @@ fn leader_accepts_acks_1_until_it_can_name_its_successor() {
 
 #[test]
 fn acknowledged_records_that_a_leader_discards_are_counted_by_its_log_its_metrics_and_the_doctor() {
-    let cluster = start(|options| options.set(scrape::LISTENER.0, scrape::LISTENER.1));
+    let cluster = start(|options| options.set(SILENCE_MAX_MS, 1000).set(scrape::LISTENER.0, scrape::LISTENER.1));
     let count = pause_follower(&cluster);
     reassign(&cluster, &[3, 2]);
     // It proceeds once the follower has been silent for long.
     cluster.client(1).call(2, &ElectLeadersRequest::default().with_topic_partitions(None));
+    // Until then, the follower could still fetch the records.
+    cluster.wait_for("broker 2 to step down", |cluster| {
+        let response = cluster.ask(2, 6, &requests::list_offsets_request(TOPIC, 0, -1))?;
+        (response.topics[0].partitions[0].error_code == NOT_LEADER_OR_FOLLOWER).then_some(())
+    });
     cluster.resume(3);
     cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
     // This commits what the follower had received, and makes broker 2 truncate the rest.

@@ -14,6 +14,8 @@ use jackdaw_test_support::registry::{LISTENER, Registry, avro};
 use jackdaw_test_support::{Broker, Cluster, ClusterOptions, Options, requests};
 use serde_json::json;
 
+use crate::configs::{self, BROKER};
+
 const TOPIC: &str = "_schemas";
 
 fn options() -> Options {
@@ -89,6 +91,8 @@ fn every_node_knows_a_change_at_once_and_serves_known_schemas_without_a_leader()
         assert_eq!(nodes[(round + 2) % 3].call("GET /subjects").unwrap()[round], name);
     }
     let leader = cluster.leader(TOPIC, 0);
+    let shorten = ("internal.schema.registry.read.max.ms", "1000");
+    assert_eq!(configs::set(&cluster, (leader + 1) % 3 + 1, BROKER, "", shorten), (0, String::new()));
     cluster.kill_all(&[leader, leader % 3 + 1]);
     let survivor = &nodes[(leader as usize + 1) % 3];
     assert_eq!(survivor.schema(1), Ok(avro("s0")));

@@ -77,10 +77,12 @@ fn doctor_reports_recurring_errors_of_the_broker_until_the_repair_but_no_mistake
     let logged = found[1]["evidence"].as_str().unwrap();
     assert!(logged.contains(r"da\u{1b}ta") && !logged.contains('\u{1b}'), "{logged}");
 
-    jackdaw("acl add --allow-principal User:ANONYMOUS --operation describe --cluster").expect(0);
+    jackdaw("acl add --allow-principal User:ANONYMOUS --operation describe --operation alter-configs --cluster")
+        .expect(0);
     let printed = jackdaw("doctor").expect(1).out;
     assert!(printed.contains("shown only with ALTER on the cluster") && !printed.contains("u{1b}"), "{printed}");
 
+    jackdaw("config set --all-brokers internal.symptom.silence.max.ms=3000").expect(0);
     while jackdaw("doctor").code != 0 {
         assert!(repaired.elapsed() < Duration::from_secs(60), "{}", findings());
         std::thread::sleep(Duration::from_millis(500));

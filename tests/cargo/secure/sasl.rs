@@ -194,7 +194,7 @@ const ANY_ISSUER: (&str, &str) = ("sasl.oauthbearer.allow.unverified.issuer", "t
 
 #[test]
 fn who_says_too_much_or_nothing_is_disconnected() {
-    let broker = start(&[]);
+    let broker = start(&[("internal.authentication.step.max.ms", "4000")]);
     let mut silent = connect(&broker);
     let mut slow = connect(&broker);
     slow.send_bytes(&[0, 0, 0, 100, 0]);

@@ -19,6 +19,7 @@ use super::sasl::Sasl;
 use super::schemas::Endpoint;
 use super::size_rule;
 use super::table;
+use super::timer_caps::TimerCaps;
 use super::topic::TopicConfig;
 use super::transactions::TransactionSettings;
 use super::values::Values;
@@ -187,6 +188,8 @@ pub struct Config {
     pub schema_registry: Option<Endpoint>,
     pub schema_registry_max_bytes: usize,
 
+    pub timer_caps: TimerCaps,
+
     /// Logins, here and at other nodes.
     pub sasl: Sasl,
     /// None without an authorizer, which allows all requests.
@@ -300,6 +303,7 @@ impl Config {
             share_coordinator: ShareCoordinatorSettings::from_values(v),
             streams_groups: StreamsGroupSettings::from_values(v),
             transactions: TransactionSettings::from_values(v),
+            timer_caps: TimerCaps::from_values(v),
             producer_id_expiration_check_interval_ms: ms("producer.id.expiration.check.interval.ms"),
             broker_heartbeat_interval_ms: ms("broker.heartbeat.interval.ms"),
             broker_session_timeout_ms: ms("broker.session.timeout.ms"),

@@ -16,6 +16,7 @@ pub mod schemas;
 mod security;
 mod server;
 mod synonyms;
+mod timer_caps;
 mod tls;
 mod topic;
 mod transaction;
@@ -54,6 +55,7 @@ static BROKER: LazyLock<Table> = LazyLock::new(|| {
         schemas::BROKER_DEFS,
         security::DEFS,
         server::DEFS,
+        timer_caps::DEFS,
         tls::DEFS,
         transaction::DEFS,
     ])

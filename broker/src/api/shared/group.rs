@@ -41,6 +41,7 @@ pub(crate) fn wire_or_null(text: Option<&Arc<str>>) -> Option<StrBytes> {
 /// Checks that a mirror does not hold back a member that joins `group`. The error is the reason.
 pub(crate) fn check_hold(broker: &Broker, group: &str, asks_for_id: bool) -> Result<(), String> {
     broker.mirror_holds.check(
+        &broker.config(),
         &broker.topics.glance().image,
         &broker.groups,
         group,

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use jackdaw_broker_core::limits;
-
 use super::{Follower, Leader};
 
 /// The time after which a handover expires unless it is prolonged, and acks=1 stops waiting for the ISR. It is long enough to
@@ -35,6 +33,7 @@ impl Leader {
         &mut self,
         (offset, end): (i64, i64),
         now: Duration,
+        silence_max: Duration,
         lag_max: Duration,
     ) -> HandoverState {
         let current = self.handover.filter(|it| now < it.expires_at);
@@ -48,7 +47,7 @@ impl Leader {
         let silent_since = |it: &Follower| it.silent_since().max(began_at);
         match self.followers.iter().filter(lacks_records).map(silent_since).max() {
             None => HandoverState::Complete,
-            Some(at) if now < at + limits::HANDOVER_SILENCE && now < began_at + lag_max => HandoverState::CatchingUp,
+            Some(at) if now < at + silence_max && now < began_at + lag_max => HandoverState::CatchingUp,
             Some(_) => HandoverState::Failed,
         }
     }

@@ -596,7 +596,7 @@ fn no_stalled_follower_leaves_early_if_slow_replicas_are_not_removed() {
 
 /// The state of a handover while the log ends at `end`.
 fn hand_over(leader: &mut Leader, end: i64, now: u64) -> HandoverState {
-    leader.hand_over((end, end), at(now), LAG_MAX)
+    leader.hand_over((end, end), at(now), jackdaw_broker_core::limits::HANDOVER_SILENCE, LAG_MAX)
 }
 
 #[test]

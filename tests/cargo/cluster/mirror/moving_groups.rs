@@ -175,6 +175,8 @@ fn a_held_member_that_has_lost_its_id_and_kept_its_partitions_gets_another_error
 #[test]
 fn a_long_wait_is_logged() {
     let (source, target) = clusters();
+    let shorten = requests::alter_request(4, "", "internal.mirror.hold.warning.max.ms", 0, Some("1000"));
+    assert_eq!(requests::alter(&mut target.client(), &shorten), (0, String::new()));
     assert_eq!(heartbeat(&source, JOIN), None);
     target.until("the warning", || {
         assert_eq!(heartbeat(&target, JOIN), Some(ResponseError::CoordinatorLoadInProgress));
