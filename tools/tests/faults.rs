@@ -86,6 +86,13 @@ impl Topic {
         commands::run(Command::new(jackdaw_test_support::broker::binary()).args(arguments).args(["-b", broker]), "")
     }
 
+    /// Like [`Topic::ask`], for a command that must give up on a leader or a coordinator.
+    fn ask_impatiently(&self, broker: &str, arguments: &[&str]) -> Ended {
+        let properties = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&properties, "default.api.timeout.ms=3000\n").unwrap();
+        self.ask(broker, &[arguments, &["--command-config", properties.path().to_str().unwrap()]].concat())
+    }
+
     fn run(&self, brokers: &str, verb: &str, arguments: &[&str], input: &str) -> Ended {
         commands::run(&mut self.command(brokers, verb, arguments), input)
     }
@@ -532,7 +539,7 @@ fn a_partition_without_a_leader_hides_the_lag_of_no_other() {
     assert_eq!(client.call(8, &commit).topics[0].partitions[0].error_code, 0);
     let nodes = topics[0].behind(1, |partition| if partition == 0 { 1 } else { -1 }, |_, _| None);
     let started = Instant::now();
-    let outcome = topics[0].ask(&nodes[0], &["group", "describe", "lagging", "--json"]);
+    let outcome = topics[0].ask_impatiently(&nodes[0], &["group", "describe", "lagging", "--json"]);
     assert!(started.elapsed() < SOON, "it took {:?}", started.elapsed());
     assert!(outcome.code == 1 && outcome.err.contains("lag-b[1]: no leader is available"), "{}", outcome.err);
     let described: serde_json::Value = serde_json::from_str(&outcome.out).unwrap();
@@ -687,7 +694,9 @@ fn a_coordinator_that_still_loads_hides_only_its_own_groups() {
         (node == 2 && asked.api == ApiKey::ListGroups).then(|| asked.reply::<ListGroupsRequest>(&loading))
     };
     let nodes = topic.behind(2, |_| 1, load);
-    let outcome = topic.ask(&nodes[0], &["group", "list"]);
+    let started = Instant::now();
+    let outcome = topic.ask_impatiently(&nodes[0], &["group", "list"]);
+    assert!(started.elapsed() < SOON, "it ignored default.api.timeout.ms, and took {:?}", started.elapsed());
     assert_eq!(outcome.code, 1);
     assert!(outcome.out.contains("listed-group"), "{}", outcome.out);
     assert!(outcome.err.contains("the groups of broker 2 are not listed"), "{}", outcome.err);

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use jackdaw_client::{Client, ClientError, retry_while_loading, text};
+use jackdaw_client::{Client, ClientError, text};
 use jackdaw_protocol::extensions::fields::{self, Extended};
 use jackdaw_protocol::messages::ListGroupsRequest;
 use serde::Serialize;
@@ -124,7 +124,11 @@ async fn listed(survey: &Survey<'_>, listing: Listing) -> Result<Vec<ListedGroup
         ClientError::check(format!("groups of broker {node}"), response.error_code, None).map(|()| response.groups)
     };
     let responses = nodes.iter().map(|&node| async move {
-        (node, if listing == Listing::Patient { retry_while_loading(|| list(node)).await } else { list(node).await })
+        let groups = match listing {
+            Listing::Patient => survey.client.retry_while_loading(|| list(node)).await,
+            Listing::Active | Listing::Detailed => list(node).await,
+        };
+        (node, groups)
     });
     for (node, response) in join_all(responses).await {
         let what = format!("groups of broker {node}");

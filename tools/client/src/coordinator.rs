@@ -1,6 +1,7 @@
 //! Finds coordinators, and retries requests while a group's coordinator moves or loads its state.
 
 use std::collections::HashMap;
+use std::time::Duration;
 
 use jackdaw_protocol::messages::{FindCoordinatorRequest, Request, ResponseError};
 use tokio::time::Instant;
@@ -39,11 +40,11 @@ fn is_not_ready(error: Option<ResponseError>) -> bool {
     matches!(error, Some(NotCoordinator | CoordinatorLoadInProgress | CoordinatorNotAvailable))
 }
 
-/// Repeats `attempt`, which must look the coordinator up each time, while the coordinator is not ready.
-pub async fn retry_while_loading<T, F: Future<Output = Result<T, ClientError>>>(
+async fn retry_for<T, F: Future<Output = Result<T, ClientError>>>(
+    limit: Duration,
     attempt: impl Fn() -> F,
 ) -> Result<T, ClientError> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + limit;
     loop {
         match attempt().await {
             Err(error) if is_not_ready(error.code()) && Instant::now() < deadline => {}
@@ -54,6 +55,14 @@ pub async fn retry_while_loading<T, F: Future<Output = Result<T, ClientError>>>(
 }
 
 impl Client {
+    /// Repeats `attempt`, which must look the coordinator up each time, while the coordinator is not ready.
+    pub async fn retry_while_loading<T, F: Future<Output = Result<T, ClientError>>>(
+        &self,
+        attempt: impl Fn() -> F,
+    ) -> Result<T, ClientError> {
+        retry_for(self.wait_limit(PATIENCE), attempt).await
+    }
+
     /// The node id of a group's coordinator.
     pub async fn find_coordinator(&self, group: &str) -> Result<i32, ClientError> {
         let found = self.find_coordinators(KeyType::Group, &[group]).await?.pop();
@@ -102,7 +111,7 @@ impl Client {
         request: &R,
         codes: fn(&R::Response) -> Vec<i16>,
     ) -> Result<R::Response, ClientError> {
-        retry_while_loading(|| async move {
+        self.retry_while_loading(|| async move {
             let response = self.coordinator(group).await?.send(request).await?;
             match codes(&response).into_iter().find(|code| is_not_ready(ResponseError::try_from_code(*code))) {
                 Some(code) => Err(ClientError::kafka(format!("group {group}"), code, None)),

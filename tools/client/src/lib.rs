@@ -49,13 +49,13 @@ pub use configs::{
     RESOURCE_BROKER, RESOURCE_BROKER_LOGGER, RESOURCE_CLIENT_METRICS, RESOURCE_GROUP, RESOURCE_TOPIC, resource_name,
 };
 pub use connection::{ANSWER_TIMEOUT, Connection};
-pub use coordinator::{KeyType, retry_while_loading};
+pub use coordinator::KeyType;
 pub use error::{ClientError, code_name, describe_codes_with, is_retriable};
 pub use jackdaw_security::client::ClientSecurity;
 pub(crate) use offsets::committed;
 pub use offsets::{EARLIEST, LATEST, Offsets, all_committed_requests, committed_by_group};
 pub use password_check::PasswordCheck;
-pub use properties::{read_connection, read_connection_with, read_properties, read_security, security_of};
+pub use properties::{api_timeout, read_connection, read_connection_with, read_properties, read_security, security_of};
 pub use security::enter;
 pub use share_offsets::ShareOffsets;
 
@@ -87,6 +87,8 @@ pub struct Client {
     client_id: Arc<str>,
     state: Mutex<State>,
     denials: Option<denials::Denials>,
+    /// See [`Client::with_api_timeout`].
+    api_timeout: Duration,
 }
 
 #[derive(Default)]
@@ -147,7 +149,15 @@ impl Client {
         // Few retries, because a listener of another security protocol also closes the connection.
         let mut retries = if security.tls.is_some() || security.login.is_some() { HANDSHAKE_RETRIES } else { 0 };
         let (bootstrap, security, state) = (bootstrap.to_vec(), Arc::new(security), Mutex::default());
-        let client = Client { bootstrap, roams: true, security, client_id: CLIENT_ID.into(), state, denials: None };
+        let client = Client {
+            bootstrap,
+            roams: true,
+            security,
+            client_id: CLIENT_ID.into(),
+            state,
+            denials: None,
+            api_timeout: Duration::MAX,
+        };
         loop {
             let connected = client.any().await;
             match connected {
@@ -176,6 +186,16 @@ impl Client {
         Client { client_id: client_id.into(), state: Mutex::default(), ..self }
     }
 
+    /// The same client, which waits at most this long for a leader or a coordinator. This is `default.api.timeout.ms`.
+    pub fn with_api_timeout(self, api_timeout: Duration) -> Client {
+        Client { api_timeout, ..self }
+    }
+
+    /// How long to wait for a leader or a coordinator: `usual`, unless the client's API timeout is shorter.
+    pub fn wait_limit(&self, usual: Duration) -> Duration {
+        usual.min(self.api_timeout)
+    }
+
     /// A client of the same cluster with its own connections. Without an active controller, a request for it stays in
     /// flight and delays the later responses on its connection.
     pub async fn for_controller(&self) -> Arc<Client> {
@@ -191,6 +211,7 @@ impl Client {
                 client_id: Arc::clone(&self.client_id),
                 state,
                 denials: None,
+                api_timeout: self.api_timeout,
             })
         };
         Arc::clone(state.for_controller.get_or_insert_with(create))
@@ -444,7 +465,7 @@ impl Client {
             let patience = match code == unknown {
                 true if create => CREATION,
                 true => HEARSAY,
-                false => PATIENCE,
+                false => self.wait_limit(PATIENCE),
             };
             if !is_retriable(code) || started.elapsed() > patience {
                 let error = if code == unknown {
@@ -501,7 +522,7 @@ impl Client {
     /// The coordinator of a group, its node id first. If `alone`, the connection is new, and nobody else has it: a late
     /// answer there, as to a join, holds up nothing else.
     pub async fn reach_coordinator(&self, group: &str, alone: bool) -> Result<(i32, Arc<Connection>), ClientError> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + self.wait_limit(PATIENCE);
         loop {
             let error = match self.find_coordinator(group).await {
                 Ok(node) => {

@@ -26,7 +26,7 @@ impl Client {
         wanted: &[(i32, i64)],
         isolation: i8,
     ) -> Result<BTreeMap<i32, i64>, ClientError> {
-        let (mut found, deadline) = (BTreeMap::new(), Instant::now() + PATIENCE);
+        let (mut found, deadline) = (BTreeMap::new(), Instant::now() + self.wait_limit(PATIENCE));
         loop {
             let left: Vec<(i32, i64)> =
                 wanted.iter().filter(|(index, _)| !found.contains_key(index)).copied().collect();

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::path::Path;
+use std::time::Duration;
 
 use jackdaw_security::client::ClientSecurity;
 use jackdaw_security::properties::{self, Pair};
@@ -101,6 +102,14 @@ pub fn read_properties(path: &Path) -> Result<BTreeMap<String, String>, String> 
 /// The TLS and SASL settings of these properties.
 pub fn security_of(properties: BTreeMap<String, String>) -> Result<ClientSecurity, String> {
     ClientSecurity::new(&with_jaas_file(properties)?, read_file).map_err(|error| error.to_string())
+}
+
+/// The value of `default.api.timeout.ms`, if these properties have it.
+pub fn api_timeout(properties: &BTreeMap<String, String>) -> Result<Option<Duration>, String> {
+    let Some(value) = properties.get("default.api.timeout.ms") else { return Ok(None) };
+    let ms =
+        value.trim().parse().map_err(|_| format!("Invalid value {value} for configuration default.api.timeout.ms"))?;
+    Ok(Some(Duration::from_millis(ms)))
 }
 
 /// Without `sasl.jaas.config`, the credentials are those of the `KafkaClient` section in the JAAS file that `KAFKA_OPTS` names.

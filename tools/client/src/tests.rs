@@ -12,6 +12,7 @@ fn a_client_that_stays_dials_no_broker_that_it_has_only_heard_of() {
         client_id: CLIENT_ID.into(),
         state: unused,
         denials: None,
+        api_timeout: Duration::MAX,
     };
     assert_eq!(client.known(&state), [first.clone(), second]);
     assert_eq!(client.stay().known(&state), [first]);

@@ -68,10 +68,7 @@ impl Bootstrap {
         let addresses = addresses(list)?;
         let read = options.value(flag)?.map(|path| jackdaw_client::read_connection(Path::new(path))).transpose();
         let (security, properties) = read.map_err(usage)?.unwrap_or_default();
-        let timeout = properties.get("default.api.timeout.ms").map(|ms| {
-            ms.trim().parse().map_err(|_| usage(format!("Invalid value {ms} for configuration default.api.timeout.ms")))
-        });
-        let timeout = timeout.transpose()?.map_or(API_TIMEOUT, Duration::from_millis);
+        let timeout = jackdaw_client::api_timeout(&properties).map_err(usage)?.unwrap_or(API_TIMEOUT);
         Ok(Bootstrap { addresses, security, is_controller, accepts_any_listener: false, properties, timeout })
     }
 

@@ -6,6 +6,7 @@ use std::io::{self, IsTerminal, Write};
 use std::net::Ipv6Addr;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use comfy_table::presets::UTF8_BORDERS_ONLY;
@@ -50,7 +51,11 @@ impl ConnectArgs {
     /// Connects. Later confirmations name this cluster.
     pub async fn client(&self) -> Result<Client, CliError> {
         target::set(&format!("Cluster {}", self.bootstrap_server.join(",")), target::PROFILE.get());
-        Ok(Client::connect_by(&self.bootstrap_server, self.security()?).await?)
+        let read = self.command_config.as_deref().map(jackdaw_client::read_connection).transpose();
+        let (security, properties) = read.map_err(CliError::Usage)?.unwrap_or_default();
+        let timeout = jackdaw_client::api_timeout(&properties).map_err(CliError::Usage)?;
+        let client = Client::connect_by(&self.bootstrap_server, security).await?;
+        Ok(client.with_api_timeout(timeout.unwrap_or(Duration::MAX)))
     }
 
     /// The TLS and SASL settings of `--command-config`.

@@ -165,11 +165,12 @@ fn missing(name: &str) -> ClientError {
 
 /// Waits for the group's coordinator. Fails with GROUP_ID_NOT_FOUND if the group does not exist.
 pub async fn find(client: &Client, name: &str) -> Result<Found, ClientError> {
-    jackdaw_client::retry_while_loading(|| async move {
-        let (coordinator, _) = client.reach_coordinator(name, false).await?;
-        find_one_at(&Survey::patient(client), coordinator, name).await
-    })
-    .await
+    client
+        .retry_while_loading(|| async move {
+            let (coordinator, _) = client.reach_coordinator(name, false).await?;
+            find_one_at(&Survey::patient(client), coordinator, name).await
+        })
+        .await
 }
 
 /// The result of [`find`] for each name, in their order. Only the groups that the combined requests miss are found one by one.

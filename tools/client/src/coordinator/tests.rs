@@ -5,7 +5,7 @@ use super::*;
 /// Fails with each of `errors` in turn, and then returns the number of attempts.
 async fn attempts(errors: &[ResponseError]) -> Result<usize, ClientError> {
     let count = Cell::new(0);
-    retry_while_loading(|| {
+    retry_for(PATIENCE, || {
         let error = errors.get(count.replace(count.get() + 1));
         std::future::ready(error.map_or(Ok(count.get()), |error| Err(ClientError::kafka("group", error.code(), None))))
     })

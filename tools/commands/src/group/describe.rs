@@ -14,7 +14,8 @@ const LEADERS_WITHIN: Duration = Duration::from_secs(10);
 const MAX_SUBTOPOLOGY_BYTES: usize = 64;
 
 pub(super) async fn describe(client: &Client, names: &[String], output: OutputArgs) -> Result<(), CliError> {
-    let (described, errors) = groups::describe_named(client, names, LEADERS_WITHIN, output.is_json()).await;
+    let patience = client.wait_limit(LEADERS_WITHIN);
+    let (described, errors) = groups::describe_named(client, names, patience, output.is_json()).await;
     let mut tally = Tally::default();
     errors.iter().for_each(|error| tally.failed(error));
     described.iter().flat_map(|group| &group.unknown).for_each(|unknown| tally.failed(unknown));
