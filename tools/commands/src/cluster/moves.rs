@@ -23,7 +23,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// How long the cluster may fail to answer before a command that moves partitions ends.
 const PATIENCE: Duration = Duration::from_secs(600);
 /// How often the brokers are asked for a sign of life that partitions move to.
-const ASK_EVERY: Duration = Duration::from_secs(10);
+const ASK_EVERY: Duration = Duration::from_secs(5);
 /// By then every broker knows what the controller has decided.
 const SETTLED: Duration = Duration::from_secs(5);
 
