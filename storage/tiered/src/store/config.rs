@@ -212,8 +212,12 @@ impl StoreConfig {
 
     /// Retries end well before the deadline, so that the error names the cause instead of the deadline.
     fn retry(&self) -> RetryConfig {
-        let backoff =
+        let mut backoff =
             BackoffConfig { init_backoff: Duration::from_millis(50), max_backoff: Duration::from_secs(2), base: 3.0 };
+        if self.retries_until_deadline {
+            // The last pause begins just before the retries end, and must not reach the deadline either.
+            backoff.max_backoff = (self.timeout / 16).clamp(backoff.init_backoff, backoff.max_backoff);
+        }
         let max_retries = if self.retries_until_deadline { usize::MAX } else { 4 };
         RetryConfig { backoff, max_retries, retry_timeout: self.timeout / 4 * 3 }
     }

@@ -166,7 +166,7 @@ async fn a_command_retries_until_the_deadline_and_then_reports_the_cause() {
     s3.inject_times(Op::Put, "", Fault::Throttle, 6);
     Store::open(&config).unwrap().put("key", Bytes::new()).await.unwrap();
     s3.inject(Op::Get, "", Fault::Throttle);
-    let store = Store::open(&StoreConfig { timeout: Duration::from_secs(10), ..config }).unwrap();
+    let store = Store::open(&StoreConfig { timeout: Duration::from_secs(6), ..config }).unwrap();
     assert!(store.get("key").await.unwrap_err().to_string().contains("SlowDown"));
 }
 
