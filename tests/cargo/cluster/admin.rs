@@ -101,7 +101,7 @@ fn without_a_majority_the_commands_say_at_once_who_is_silent_and_that_there_is_n
     // One has crashed, the other is frozen.
     cluster.kill(gone[0]);
     cluster.pause(gone[1]);
-    for command in [&["cluster", "status"][..], &["broker", "list"], &["topic", "describe", "orphan"]] {
+    let check = |command: &[&str]| {
         let started = Instant::now();
         let said = cluster.try_jackdaw(command).unwrap_err();
         assert!(started.elapsed() < Duration::from_secs(20), "{command:?} took {:?}", started.elapsed());
@@ -109,6 +109,11 @@ fn without_a_majority_the_commands_say_at_once_who_is_silent_and_that_there_is_n
         for id in &gone {
             assert!(said.contains(&format!("broker {id}")), "{command:?}: {said}");
         }
-    }
+    };
+    std::thread::scope(|scope| {
+        for command in [&["cluster", "status"][..], &["broker", "list"], &["topic", "describe", "orphan"]] {
+            scope.spawn(move || check(command));
+        }
+    });
     cluster.resume(gone[1]);
 }

@@ -89,7 +89,7 @@ fn cluster_with_one_replica() -> (Cluster, [String; 2]) {
 #[test]
 fn recovery_rate_of_one_broker_limits_what_it_sends_and_what_it_receives() {
     let (cluster, [first, second]) = cluster_with_one_replica();
-    cluster.jackdaw(&["config", "set", "--broker", &first, &format!("{RATE}=1500000")]);
+    cluster.jackdaw(&["config", "set", "--broker", &first, &format!("{RATE}=2500000")]);
     for target in [second, first] {
         let began = Instant::now();
         cluster.jackdaw(&["topic", "reassign", "orders", "--replicas", &target, "--yes"]);

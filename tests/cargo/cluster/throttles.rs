@@ -83,7 +83,7 @@ fn a_forgotten_throttle_does_not_delay_a_follower_after_a_short_pause() {
 fn an_existing_replica_catches_up_although_producers_write_faster_than_its_throttle() {
     // The throttles apply from this long after the follower has left the ISR.
     let mut cluster = ClusterOptions::nodes(3).set("replica.lag.time.max.ms", 2000).start();
-    topic_with_forgotten_throttle(&cluster, "300000");
+    topic_with_forgotten_throttle(&cluster, "900000");
     assert!(cluster.stop(3).success());
     let batch = Batch::of([vec![b'x'; 200_000]]);
     for _ in 0..20 {
@@ -92,8 +92,8 @@ fn an_existing_replica_catches_up_although_producers_write_faster_than_its_throt
     cluster.start_node(3);
     cluster.wait_for("the follower to rejoin the ISR", |cluster| {
         cluster.produce("orders", 0, &batch);
-        // Up to 2 MB a second.
-        std::thread::sleep(Duration::from_millis(100));
+        // Up to 8 MB a second.
+        std::thread::sleep(Duration::from_millis(25));
         is_in_isr(cluster, 3).filter(|it| *it)
     });
 }

@@ -67,14 +67,15 @@ fn a_mirror_is_shown_paused_promoted_and_deleted() {
     assert_eq!((state("mirroring"), state("paused")), (None, Some(1.0)));
     assert!(local.line("doctor").expect(1).out.contains("[mirror-paused]"));
     source.write(&["produce", "orders"], "d\n");
-    assert!(local.line("mirror promote old --yes").expect(1).err.contains("paused"));
+    assert!(local.line("mirror promote old --timeout 1s --yes").expect(1).err.contains("paused"));
     local.line("mirror resume old").expect(0);
+    local.wait_for_copy(4);
     local.line("mirror alter old --throttle 10MiB/s --no-groups").expect(0);
     let altered = local.document("mirror describe old");
     assert!(altered["throttle_bytes_per_second"] == 10 << 20 && altered["group_patterns"] == json!([]), "{altered}");
 
     assert!(local.line("mirror delete old --yes").expect(1).err.contains("not stopped"));
-    assert!(local.line("mirror promote old").expect(2).err.contains("--yes"));
+    assert!(local.line("mirror promote old --quiet 2s").expect(2).err.contains("--yes"));
     assert!(local.on_terminal("mirror failover old", "n\n").expect(1).out.contains("OFFSETS-NOT-COPIED"));
     assert_eq!(local.document("mirror failover old --dry-run")[0]["result"], "would fail over");
     assert_eq!(state("mirroring"), Some(1.0));

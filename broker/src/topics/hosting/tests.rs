@@ -69,9 +69,17 @@ async fn whose_a_new_log_is_reaches_the_disk_before_its_first_record() {
     let broker = TestBroker::start(&[]).await;
     broker.create("t", 1, &[("flush.ms", "1")]);
     let partition = broker.broker().topics.partition("t", 0).unwrap();
-    while partition.log().needs_flush() {
-        tokio::task::yield_now().await;
+    let handle = partition.dir_handle();
+    // The checkpointer flushes a log 20 s after its first change, so the directory's clock is advanced.
+    for minutes in 1..=1000 {
+        handle.dir().set_time(std::time::Duration::from_mins(minutes));
+        handle.dir().run_checkpointer().unwrap();
+        if !partition.log().needs_flush() {
+            return;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     }
+    panic!("the checkpointer never flushed the new log");
 }
 
 fn with_dirs(root: &Path) -> Config {

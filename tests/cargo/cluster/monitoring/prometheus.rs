@@ -33,10 +33,13 @@ impl Prometheus {
         let directory = TempDir::new().unwrap();
         let address = |id| scrape::address(&cluster.said(id)).unwrap().to_owned();
         let targets: Vec<String> = cluster.ids().into_iter().map(address).collect();
+        // Only the alert for a dead node has this delay.
+        let rules = std::fs::read_to_string(packaged("alerts.yml")).unwrap().replace("for: 15s", "for: 4s");
+        std::fs::write(directory.path().join("alerts.yml"), rules).unwrap();
         // JSON is YAML.
         let config = serde_json::json!({
             "global": { "scrape_interval": "1s", "evaluation_interval": "1s" },
-            "rule_files": [packaged("alerts.yml")],
+            "rule_files": ["alerts.yml"],
             "scrape_configs": [{ "job_name": "jackdaw", "static_configs": [{ "targets": targets }] }],
         });
         std::fs::write(directory.path().join("prometheus.yml"), config.to_string()).unwrap();
