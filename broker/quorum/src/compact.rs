@@ -36,11 +36,12 @@ pub(crate) fn watch<M: Machine>(inner: &Arc<Inner<M>>) {
                 }
             };
             let is_due = tokio::select! {
+                biased;
+                () = over => true,
                 changed = applied.changed() => match changed {
                     Ok(()) => false,
                     Err(_) => return,
                 },
-                () = over => true,
             };
             if due.is_none() {
                 due = interval.map(|interval| Box::pin(sleep(interval)));

@@ -1,9 +1,8 @@
 //! Tracks which node is the leader, and whether this node is ready to act as the leader. Also has the leader's
-//! resignation, the early election after it, and the leader's upkeep of the membership.
+//! resignation, and its upkeep of the membership.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::error::{ClientWriteError, Fatal, ForwardToLeader, RaftError};
@@ -165,19 +164,15 @@ pub(crate) fn step_down_on_unreadable_commands<M: Machine>(inner: &Arc<Inner<M>>
     });
 }
 
-/// Steps down: releases the lease, stops the heartbeats, and notifies the other voters, which start an election at
-/// once. Voters of an earlier release wait for their election timeout instead.
+/// Steps down: releases the lease, stops the heartbeats, and notifies the other voters, which elect a successor
+/// without waiting for the election timeout.
 pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
-    let (membership, timeout) = (inner.effective(), inner.options.election_timeout);
+    let timeout = inner.options.election_timeout;
     if !inner.leadership.borrow().ready || inner.is_alone() || inner.resigning.send_replace(true) {
         return false;
     }
     inner.raft.runtime_config().heartbeat(false);
-    let voters = membership.voter_ids().filter(|id| *id != inner.options.id);
-    for (id, peer) in voters.filter_map(|id| Some((id, membership.get_node(&id)?))) {
-        let (network, target) = (inner.network.clone(), Target { id, address: inner.network.address(id, peer) });
-        inner.runtime.spawn(async move { drop(network.greet(target, RequestKind::Resign).await) });
-    }
+    send_resignation(inner);
     let node = Arc::downgrade(inner);
     inner.runtime.spawn(async move {
         tokio::time::sleep(2 * timeout).await;
@@ -188,37 +183,31 @@ pub(crate) fn resign<M: Machine>(inner: &Arc<Inner<M>>) -> bool {
     true
 }
 
-/// Starts elections at short intervals, for one election timeout or until the leader `lost` is replaced.
-///
-/// A follower rejects vote requests until its leader's lease expires, but a candidate does not. So if every voter that
-/// lost the leader retries a few times, one of them gets the votes. The pauses grow, because a vote can take longer
-/// than the first pauses. Candidates would then keep deposing each other, and each new leader before its first
-/// heartbeat.
-pub(crate) fn elect_early<M: Machine>(inner: &Arc<Inner<M>>, lost: u64) {
-    if inner.options.id == lost
-        || !inner.machine.read(M::has_read_all)
-        || inner.is_electing_early.swap(true, Ordering::SeqCst)
-    {
-        return;
+fn send_resignation<M: Machine>(inner: &Inner<M>) {
+    let membership = inner.effective();
+    let voters = membership.voter_ids().filter(|id| *id != inner.options.id);
+    for (id, peer) in voters.filter_map(|id| Some((id, membership.get_node(&id)?))) {
+        let (network, target) = (inner.network.clone(), Target { id, address: inner.network.address(id, peer) });
+        inner.runtime.spawn(async move { drop(network.greet(target, RequestKind::Resign).await) });
     }
-    let (raft, timeout) = (inner.raft.clone(), inner.options.election_timeout);
-    let (runtime, inner) = (inner.runtime.clone(), Arc::downgrade(inner));
-    runtime.spawn(async move {
-        let term = raft.metrics().borrow().current_term;
-        let (mut waited, mut patience) = (Duration::ZERO, 1.0);
-        while waited < timeout {
-            let pause = timeout.mul_f64(patience * rand::random_range(0.02..0.1));
-            patience *= 1.5;
-            waited += pause;
-            tokio::time::sleep(pause).await;
-            let metrics = raft.metrics().borrow().clone();
-            let found = metrics.current_leader.is_some_and(|leader| leader != lost || metrics.current_term > term);
-            if found || raft.trigger().elect().await.is_err() {
-                break;
+}
+
+/// Spawns the task that notifies the other voters when a candidate has deposed this leader. That candidate may have no
+/// majority, and the followers would then reject every election until this leader's heartbeats time out.
+pub(crate) fn resign_when_deposed<M: Machine>(inner: &Arc<Inner<M>>) {
+    // Every leader writes an entry, so the log shows even a leadership that was too short to appear in the metrics.
+    let last_leader = |node: &Inner<M>| node.store.last().filter(|last| last.index > 0).map(|last| last.leader_id);
+    let mut reported = last_leader(inner);
+    let mut metrics = inner.raft.server_metrics();
+    let weak = Arc::downgrade(inner);
+    inner.tasks.spawn(QuorumTask::Upkeep, async move {
+        while metrics.changed().await.is_ok() {
+            let Some(node) = weak.upgrade() else { return };
+            let own_leadership = last_leader(&node).filter(|leader| leader.node_id == node.options.id);
+            if own_leadership > reported && !metrics.borrow().vote.committed {
+                reported = own_leadership;
+                send_resignation(&node);
             }
-        }
-        if let Some(inner) = inner.upgrade() {
-            inner.is_electing_early.store(false, Ordering::SeqCst);
         }
     });
 }

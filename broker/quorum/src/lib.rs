@@ -14,9 +14,9 @@
 //!   snapshots by size and by time.
 //! - `options`, `directory`, `identity`: startup options, and the ids that bind files and votes to a node.
 //! - `transport`, `wire`, `network`, `serve`: requests between nodes: their transport, encoding, sending and handling.
-//! - `leadership`: the current leader, and when it is ready. `silence`: when to suspect it. `election`: when to start an
-//!   election. `clock`: openraft's ticks. `members`: membership changes. `observer`: replication without a vote. `download`: the
-//!   snapshot that observers are reading.
+//! - `leadership`: the current leader, and when it is ready. `silence`: when to suspect it. `election`: the loop that starts
+//!   elections, and the vote. `clock`: openraft's ticks. `members`: membership changes. `observer`: replication without a
+//!   vote. `download`: the snapshot that observers are reading.
 //! - `formation`: when voters with empty logs may form a quorum. `recovery`: a new quorum from one member's files.
 //! - `node`: combines these parts. `tasks`: reports their panics. `inspect`: reads the files for tools.
 //!
@@ -32,6 +32,7 @@
 //! - Each recovery starts a new generation of the quorum. Nodes of different generations exchange neither votes nor entries.
 //! - A leader is [ready](Leadership::ready) once it has applied everything that was committed before its term, and for as
 //!   long as a majority responds to it. Only then does it accept commands.
+//! - A voter of a formed quorum starts an election only after a majority has reported that it has no leader.
 //! - Time is monotonic: no decision depends on the wall clock.
 //! - Received bytes are validated before openraft sees them, and use at most a small multiple of their length in memory.
 

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -103,8 +102,8 @@ pub(crate) struct Inner<M: Machine> {
     pub(crate) download: crate::download::Download,
     /// Held during a membership change, so that only one runs at a time.
     pub(crate) changing: Arc<tokio::sync::Mutex<()>>,
-    /// Whether a task is starting early elections, because the leader has exited or resigned.
-    pub(crate) is_electing_early: AtomicBool,
+    /// Held while this node handles a vote request, so that it starts no election against that candidate meanwhile.
+    pub(crate) voting: tokio::sync::Mutex<()>,
     /// Whether this node has resigned as the leader, and is waiting for a successor.
     pub(crate) resigning: watch::Sender<bool>,
     pub(crate) silence: Arc<Silence>,
@@ -219,7 +218,7 @@ impl<M: Machine> Quorum<M> {
             receiving: tokio::sync::Mutex::default(),
             download: Default::default(),
             changing: Arc::default(),
-            is_electing_early: AtomicBool::new(false),
+            voting: tokio::sync::Mutex::default(),
             resigning,
             silence,
             evidence,
@@ -228,6 +227,7 @@ impl<M: Machine> Quorum<M> {
         let inner = Arc::new(inner);
         leadership::maintain_membership(&inner);
         leadership::step_down_on_unreadable_commands(&inner);
+        leadership::resign_when_deposed(&inner);
         election::watch(&inner);
         formation::watch(&inner, membership);
         compact::watch(&inner);
@@ -334,11 +334,11 @@ impl<M: Machine> Quorum<M> {
         crate::serve::handle(&self.inner, request).await
     }
 
-    /// Starts an election soon, without waiting for the election timeout. The application calls this when its
-    /// connection to the leader has closed, and the leader's port refuses a new one.
+    /// Stops waiting for this leader's heartbeats. The application calls this when its connection to the leader has
+    /// closed, and the leader's port refuses a new one. An election starts as soon as a majority has lost the leader.
     pub fn leader_connection_lost(&self, leader: u64) {
         self.inner.silence.end_backoff();
-        leadership::elect_early(&self.inner, leader);
+        self.inner.silence.expire(leader);
     }
 
     /// Steps down as the leader if there is another voter, and returns whether it did. The node still votes, and

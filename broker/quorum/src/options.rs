@@ -52,6 +52,9 @@ pub struct Options {
     /// it. It starts one sooner only if the leader has resigned or [exited](crate::Quorum::leader_connection_lost).
     /// After a wrong suspicion, a voter waits up to four times as long.
     pub election_timeout: Duration,
+    /// The seed of this voter's random pauses before an election. Each voter needs a different one. [`Options::new`]
+    /// draws it at random, and a simulation sets it so that its elections can be replayed.
+    pub election_seed: u64,
     /// The interval between the leader's heartbeats. Several of them must fit into the election timeout.
     pub heartbeat: Duration,
     /// How long a proposal or membership change may take.
@@ -85,6 +88,7 @@ impl Options {
             address,
             reads: 0,
             election_timeout: Duration::from_millis(1_000),
+            election_seed: rand::random(),
             heartbeat: Duration::from_millis(200),
             request_timeout: Duration::from_secs(10),
             snapshot_entries: 10_000,

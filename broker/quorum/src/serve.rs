@@ -10,7 +10,6 @@ use openraft::{Snapshot, SnapshotMeta, Vote};
 
 use crate::election;
 use crate::formation;
-use crate::leadership;
 use crate::machine::{At, Machine};
 use crate::node::Inner;
 use crate::store::{Peer, TypeConfig};
@@ -71,21 +70,14 @@ async fn respond<M: Machine>(inner: &Arc<Inner<M>>, request: &Bytes) -> Result<(
             }
             ResponseKind::Append(inner.raft.append_entries(rpc).await.map_err(|error| ended(&error))?)
         }
-        RequestKind::Vote(rpc) => {
-            let response = inner.raft.vote(rpc).await.map_err(|error| ended(&error))?;
-            if response.vote_granted {
-                inner.silence.wait(inner.options.election_timeout / 3);
-            }
-            ResponseKind::Vote(response)
-        }
+        RequestKind::Vote(rpc) => ResponseKind::Vote(election::vote(inner, rpc).await.map_err(|error| ended(&error))?),
         RequestKind::Install { vote, meta, offset, total } => {
             install(inner, vote, meta, (offset, total), &body).await?
         }
         RequestKind::Hello => ResponseKind::Hello(hello(inner, &request.route)),
         RequestKind::Resign => {
-            let leader = inner.raft.metrics().borrow().current_leader;
-            if let Some(leader) = leader.filter(|leader| request.route.from.is_some_and(|(id, _)| id == *leader)) {
-                leadership::elect_early(inner, leader);
+            if let Some((sender, _)) = request.route.from {
+                inner.silence.expire(sender);
             }
             ResponseKind::Hello(hello(inner, &request.route))
         }
@@ -232,6 +224,7 @@ async fn handle_pull<M: Machine>(inner: &Arc<Inner<M>>, pull: Pull) -> Result<(R
         let more = applied.wait_for(|at| at.index > pull.after.index);
         let other = leadership.wait_for(|now| (now.leader, now.term) != pull.known);
         tokio::select! {
+            biased;
             // The senders of both channels live as long as the node, so neither wait fails.
             _ = more => (),
             _ = other => (),

@@ -7,12 +7,14 @@
 //!   heartbeats. A leader detects one when it is still running after its lease has expired, and then uses the longer
 //!   timeout as the follower of its successor.
 //!
-//! Neither rule extends a leader's lease, or delays the election after a leader's process has exited.
+//! Neither rule extends a leader's lease. Neither applies to a leader that is *lost*, because it has resigned or its
+//! process has exited: that [expires](Silence::expire) the timeout at once.
 
 use std::time::Duration;
 
 use openraft::Vote;
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::network::now;
@@ -26,11 +28,30 @@ const MAX_FACTOR: u32 = 4;
 pub(crate) struct Silence {
     timeout: Duration,
     times: Mutex<Times>,
+    /// Interrupts [`Silence::sleep`] when the leader is lost.
+    expired: Notify,
+}
+
+/// Why [`Silence::sleep`] has returned.
+#[derive(PartialEq, Eq)]
+pub(crate) enum Wakeup {
+    Elapsed,
+    LeaderLost,
+}
+
+/// A leader that has resigned or exited.
+#[derive(Clone, Copy)]
+struct LostLeader {
+    vote: Vote<u64>,
+    /// Until this time, its requests do not count as heartbeats, because they may have been in flight.
+    ignored_until: Instant,
 }
 
 struct Times {
     /// The leader's vote and the time of its last heartbeat, plus this voter's delays since then.
     heartbeat: Option<(Vote<u64>, Instant)>,
+    /// The leader that was lost, until the next heartbeat counts.
+    lost: Option<LostLeader>,
     /// This voter starts no election before this time, so that one in flight can complete.
     wait_until: Instant,
     /// When the current [`Silence::sleep`] should end.
@@ -61,17 +82,37 @@ impl Silence {
     /// Creates the tracker of a voter that has received no heartbeat yet. `timeout` is the election timeout.
     pub(crate) fn new(timeout: Duration) -> Silence {
         // An existing leader sends a heartbeat within a fifth of the timeout, so the first election waits that long.
-        let times = Times { heartbeat: None, wait_until: now() + timeout / 5, wake_at: None, backoff: None };
-        Silence { timeout, times: Mutex::new(times) }
+        let times =
+            Times { heartbeat: None, lost: None, wait_until: now() + timeout / 5, wake_at: None, backoff: None };
+        Silence { timeout, times: Mutex::new(times), expired: Notify::new() }
     }
 
     /// Records a heartbeat or another request from the leader that has this vote.
     pub(crate) fn end(&self, vote: Vote<u64>) {
         let (mut times, now) = (self.times.lock(), now());
+        if times.lost.is_some_and(|lost| lost.vote == vote && now < lost.ignored_until) {
+            return;
+        }
         if times.heartbeat.is_some_and(|(last, _)| last == vote) && times.since_heartbeat(now) >= Some(self.timeout) {
             times.back_off(now);
         }
         times.heartbeat = Some((vote, now));
+        times.lost = None;
+    }
+
+    /// Expires the timeout at once, if the last heartbeat came from `leader`. If that leader is healthy after all, its
+    /// heartbeats count again after one election timeout.
+    pub(crate) fn expire(&self, leader: u64) {
+        let mut times = self.times.lock();
+        let Some((vote, _)) = times.heartbeat.take_if(|(vote, _)| vote.leader_id.node_id == leader) else { return };
+        times.lost = Some(LostLeader { vote, ignored_until: now() + self.timeout });
+        times.wait_until = now();
+        self.expired.notify_one();
+    }
+
+    /// Whether the leader that has this vote is lost.
+    pub(crate) fn has_lost(&self, vote: Vote<u64>) -> bool {
+        self.times.lock().lost.is_some_and(|lost| lost.vote == vote)
     }
 
     /// Doubles the timeout, after a leader was wrongly suspected.
@@ -90,13 +131,15 @@ impl Silence {
         times.wait_until = times.wait_until.max(now() + time);
     }
 
-    /// Sleeps, and measures how late this voter wakes up. Only one task may call it.
-    pub(crate) async fn sleep(&self, time: Duration) {
+    /// Sleeps for `time` or until the leader is lost, and measures how late this voter wakes up. Only one task may call
+    /// it.
+    pub(crate) async fn sleep(&self, time: Duration) -> Wakeup {
         self.times.lock().wake_at = Some(now() + time);
-        tokio::time::sleep(time).await;
+        let expired = tokio::time::timeout(time, self.expired.notified()).await;
         let (mut times, now) = (self.times.lock(), now());
         times.heartbeat = times.heartbeat.map(|(vote, at)| (vote, now.min(at + times.delay(now))));
         times.wake_at = None;
+        if expired.is_ok() { Wakeup::LeaderLost } else { Wakeup::Elapsed }
     }
 
     /// Whether this voter has a leader that it does not suspect.

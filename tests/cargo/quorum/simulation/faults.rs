@@ -46,34 +46,6 @@ async fn a_leader_without_its_majority_says_so_within_the_election_timeout_and_a
     assert!(!leader.read(Ledger::words).contains(&"lost".to_owned()));
 }
 
-#[tokio::test(start_paused = true)]
-async fn voters_that_lost_the_leaders_connection_elect_another_before_the_election_timeout() {
-    for seed in 0..20 {
-        let mut world = World::of(3, seed).await;
-        let (old, _) = world.leader().await;
-        world.pass(Duration::from_millis(500)).await;
-        world.crash(old);
-        let start = tokio::time::Instant::now();
-        world.up().into_iter().for_each(|id| world.node(id).leader_connection_lost(old));
-        world.leader().await;
-        let took = start.elapsed();
-        assert!(took < Duration::from_millis(900), "seed {seed}: {took:?}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_false_alarm_of_one_voter_costs_an_election_at_most() {
-    let mut world = World::of(3, 4).await;
-    let (old, _) = world.leader().await;
-    let other = world.up().into_iter().find(|id| *id != old).unwrap();
-    world.node(other).leader_connection_lost(old);
-    world.pass(Duration::from_secs(2)).await;
-    world.verify(&[1, 2, 3]).await;
-    let term = world.leader().await.1.leadership().borrow().term;
-    world.pass(Duration::from_secs(30)).await;
-    assert_eq!(world.leader().await.1.leadership().borrow().term, term, "it is quiet afterwards");
-}
-
 /// Nobody hears the node, or it hears nobody, or both.
 fn cut_off(world: &World, node: u64, mute: bool, deaf: bool) {
     let others = [1, 2, 3].into_iter().filter(|id| *id != node);
@@ -423,19 +395,6 @@ async fn a_leader_that_cannot_read_a_command_gives_way_to_one_that_can() {
         let (new, leader) = world.leader().await;
         assert_ne!(new, old, "seed {seed}");
         assert_eq!(leader.read(Ledger::len), known + 2, "seed {seed}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn leader_that_resigns_has_a_successor_before_the_election_timeout() {
-    for seed in 0..20 {
-        let world = World::of(3, seed).await;
-        let (old, _) = world.leader().await;
-        world.pass(Duration::from_millis(500)).await;
-        assert!(world.node(old).resign());
-        world.pass(Duration::from_millis(900)).await;
-        let ready: Vec<_> = world.up().into_iter().filter(|id| world.node(*id).leadership().borrow().ready).collect();
-        assert!(ready.len() == 1 && ready != [old], "seed {seed}: {ready:?} after {old}");
     }
 }
 

@@ -431,6 +431,7 @@ async fn an_observer_turns_away_from_a_voter_that_was_taken_out_and_believes_the
     let world = World::of(3, 1).await;
     let (id, leader) = world.leader().await;
     let gone = if id == 1 { 2 } else { 1 };
+    world.pass(Duration::from_secs(1)).await;
     // It hears nothing of it.
     [1, 2, 3].into_iter().filter(|other| *other != gone).for_each(|other| {
         world.net.lock().cut.extend([(gone, other), (other, gone)]);
@@ -442,10 +443,11 @@ async fn an_observer_turns_away_from_a_voter_that_was_taken_out_and_believes_the
         let answer = from.handle(observer.request(1_000, Duration::from_millis(10))).await;
         observer.apply_response(&answer)
     };
-    for _ in 0..3 {
+    for rise in 1..=3 {
         assert!(matches!(pull(&world.node(gone)).await, Err(ObserveError::NoLeader)));
-        // And seeks votes in ever higher terms, as voters of an earlier release do by themselves.
-        world.node(gone).leader_connection_lost(id);
+        // Its term keeps rising, as that of a voter of an earlier release does by itself.
+        let term = leader.leadership().borrow().term + rise;
+        assert!(world.request_vote(6 - id - gone, gone, term, true).await);
         world.pass(Duration::from_secs(2)).await;
     }
     assert!(matches!(pull(&world.node(gone)).await, Err(ObserveError::NoLeader)));

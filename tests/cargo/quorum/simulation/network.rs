@@ -1,6 +1,7 @@
 //! A network that loses, delays, repeats and overtakes, and can be cut one way.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,8 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use jackdaw_quorum::{Call, CallError, Quorum, Target, Transport};
 use parking_lot::Mutex;
-use rand::rngs::StdRng;
+use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
+use tokio::time::Instant;
 
 use crate::simulation::oracle::Ledger;
 
@@ -24,7 +26,8 @@ pub struct Weather {
 }
 
 pub struct Net {
-    rng: StdRng,
+    seed: u64,
+    created: Instant,
     pub weather: Weather,
     /// Ways that are cut.
     pub cut: BTreeSet<(u64, u64)>,
@@ -33,7 +36,15 @@ pub struct Net {
     /// The time that each byte of a request takes. It does not count towards the deadline.
     pub time_per_byte: Duration,
     pub nodes: BTreeMap<u64, Quorum<Ledger>>,
-    pub calls: u64,
+    /// A digest of the time, the link and the size of every message so far. It shows whether two runs are the same.
+    pub digest: u64,
+}
+
+#[derive(Hash)]
+enum Leg {
+    Request,
+    Duplicate,
+    Response,
 }
 
 /// What happens to one message.
@@ -45,17 +56,29 @@ struct Fate {
 
 impl Net {
     pub fn new(seed: u64) -> Arc<Mutex<Net>> {
-        let (weather, cut) = (Weather { delay_ms: 2, ..Weather::default() }, BTreeSet::new());
-        let (rng, far, nodes) = (StdRng::seed_from_u64(seed), BTreeMap::new(), BTreeMap::new());
-        Arc::new(Mutex::new(Net { rng, weather, cut, far, time_per_byte: Duration::ZERO, nodes, calls: 0 }))
+        Arc::new(Mutex::new(Net {
+            seed,
+            created: Instant::now(),
+            weather: Weather { delay_ms: 2, ..Weather::default() },
+            cut: BTreeSet::new(),
+            far: BTreeMap::new(),
+            time_per_byte: Duration::ZERO,
+            nodes: BTreeMap::new(),
+            digest: 0,
+        }))
     }
 
-    fn fate(&mut self, from: u64, to: u64) -> Fate {
-        self.calls += 1;
+    /// Each message has its own generator, because tokio wakes the tasks of one instant in an order that no seed
+    /// controls. With a shared generator, that order would decide which message gets which delay.
+    fn fate(&mut self, from: u64, to: u64, leg: Leg, message: &Bytes) -> Fate {
+        let mut hasher = DefaultHasher::new();
+        (self.seed, self.created.elapsed(), from, to, leg, message.len()).hash(&mut hasher);
+        self.digest = self.digest.wrapping_add(hasher.finish());
+        let mut rng = SmallRng::seed_from_u64(hasher.finish());
         let Weather { loss, repeat, delay_ms, least_ms } = self.weather;
-        let lost = self.cut.contains(&(from, to)) || self.rng.random_bool(loss);
-        let repeated = self.rng.random_bool(repeat);
-        let delay = Duration::from_micros(self.rng.random_range(50.max(least_ms * 1_000)..=delay_ms.max(1) * 1_000));
+        let lost = self.cut.contains(&(from, to)) || rng.random_bool(loss);
+        let repeated = rng.random_bool(repeat);
+        let delay = Duration::from_micros(rng.random_range(50.max(least_ms * 1_000)..=delay_ms.max(1) * 1_000));
         let detour: Duration = [from, to].iter().filter_map(|id| self.far.get(id)).sum();
         Fate { lost, repeated, delay: delay + detour }
     }
@@ -92,19 +115,19 @@ impl Transport for Wire {
             if !transfer.is_zero() {
                 tokio::time::sleep(transfer).await;
             }
-            let way = net.lock().fate(from, to);
+            let way = net.lock().fate(from, to, Leg::Request, &request);
             if way.lost {
                 tokio::time::sleep(deadline).await;
                 return Err(lost());
             }
             if way.repeated {
-                let late = net.lock().fate(from, to).delay * 20;
+                let late = net.lock().fate(from, to, Leg::Duplicate, &request).delay * 20;
                 tokio::spawn(deliver(Arc::clone(&net), to, request.clone(), late));
             }
             // The answering node goes on when the asking one has given up.
             let delivered = tokio::spawn(deliver(Arc::clone(&net), to, request, way.delay));
             let answer = tokio::time::timeout(deadline, delivered).await.map_err(|_| lost())?.map_err(|_| lost())??;
-            let back = net.lock().fate(to, from);
+            let back = net.lock().fate(to, from, Leg::Response, &answer);
             tokio::time::sleep(back.delay).await;
             if back.lost { Err(lost()) } else { Ok(answer) }
         })

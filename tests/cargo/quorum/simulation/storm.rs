@@ -9,6 +9,7 @@ use rand::seq::IndexedRandom;
 use crate::simulation::disk::Platter;
 use crate::simulation::network::Weather;
 use crate::simulation::oracle::Ledger;
+use crate::simulation::seeds::{seeds, simulate};
 use crate::simulation::world::World;
 
 /// Seeds of one run of the tests.
@@ -108,36 +109,36 @@ impl World {
     }
 }
 
-fn seeds() -> Vec<u64> {
-    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    match (number("QUORUM_SEED"), number("QUORUM_SEEDS")) {
-        (Some(seed), _) => vec![seed],
-        (None, count) => jackdaw_test_seeds::seeds(count.unwrap_or(SEEDS)).collect(),
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_quorum_in_a_storm_keeps_what_it_acknowledged_and_recovers() {
+#[test]
+fn a_quorum_in_a_storm_keeps_what_it_acknowledged_and_recovers() {
     let (mut terms, mut commands, mut snapshots) = (0, 0, 0);
-    for seed in seeds() {
+    for seed in seeds(SEEDS) {
         println!("seed {seed}");
-        let mut world = World::of(if seed % 3 == 2 { 5 } else { 3 }, seed).await;
-        world.leader().await;
-        let observer = world.observe_from_outside();
-        world.storm().await;
-        world.heal().await;
-        let members: Vec<u64> = world.up();
-        world.verify(&members).await;
-        let last = world.leader().await.1.applied().borrow().index;
-        let mut applied = observer.applied();
-        let seen = tokio::time::timeout(Duration::from_secs(10), applied.wait_for(|at| at.index >= last)).await;
-        assert!(seen.is_ok_and(|seen| seen.is_ok()), "seed {seed}: an observer stays behind");
-        assert!(observer.read(Ledger::len) > 0);
-        let oracle = world.oracle.lock();
-        terms += oracle.terms();
-        commands += oracle.commands();
-        snapshots += oracle.snapshots_taken_over;
-        println!("  {} terms, {} acknowledged of {} commands", oracle.terms(), oracle.acked.len(), oracle.commands());
+        simulate(async {
+            let mut world = World::of(if seed % 3 == 2 { 5 } else { 3 }, seed).await;
+            world.leader().await;
+            let observer = world.observe_from_outside();
+            world.storm().await;
+            world.heal().await;
+            let members: Vec<u64> = world.up();
+            world.verify(&members).await;
+            let last = world.leader().await.1.applied().borrow().index;
+            let mut applied = observer.applied();
+            let seen = tokio::time::timeout(Duration::from_secs(10), applied.wait_for(|at| at.index >= last)).await;
+            assert!(seen.is_ok_and(|seen| seen.is_ok()), "seed {seed}: an observer stays behind");
+            assert!(observer.read(Ledger::len) > 0);
+            let oracle = world.oracle.lock();
+            terms += oracle.terms();
+            commands += oracle.commands();
+            snapshots += oracle.snapshots_taken_over;
+            println!(
+                "  {} terms, {} acknowledged of {} commands",
+                oracle.terms(),
+                oracle.acked.len(),
+                oracle.commands()
+            );
+            println!("  digest of the messages: {:016x}", world.net.lock().digest);
+        });
     }
     println!("{terms} terms, {commands} commands, {snapshots} snapshots taken over");
     assert!(terms > 0 && commands > 0);

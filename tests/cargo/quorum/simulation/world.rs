@@ -5,11 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use jackdaw_quorum::{Observer, Options, ProposeError, Quorum, StartError, Voters};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
 
 use crate::simulation::disk::Platter;
 use crate::simulation::network::{Net, Weather, Wire};
@@ -86,6 +88,7 @@ impl World {
 
     pub async fn try_start(&mut self, options: Options) -> Result<(), StartError> {
         let id = options.id;
+        let options = Options { election_seed: self.rng.random(), ..options };
         let alive = Arc::new(AtomicBool::new(true));
         let platter = self.platters.entry(id).or_default().clone();
         let disk = platter.mount(&alive, self.rng.random());
@@ -144,6 +147,24 @@ impl World {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         panic!("seed {}: nobody leads after 30 s; {:#?}", self.seed, self.trace)
+    }
+
+    /// Sends a vote request without a pre-vote, as a voter of release 0.5.0 does after it has lost its leader. The
+    /// candidate claims a log that is ahead of all others if `is_up_to_date`, and an empty log otherwise. Returns
+    /// whether the vote was granted.
+    pub async fn request_vote(&self, candidate: u64, voter: u64, term: u64, is_up_to_date: bool) -> bool {
+        let directory = self.node(voter).members()[&candidate].directory.expect("the log has the directory ids");
+        let leader_id = json!({"term": term, "node_id": candidate});
+        let last = is_up_to_date.then(|| json!({"leader_id": leader_id, "index": 1_000}));
+        let head = json!({
+            "route": {"cluster": CLUSTER, "from": [candidate, directory], "to": voter},
+            "ask": {"vote": {"vote": {"leader_id": leader_id, "committed": false}, "last_log_id": last}},
+        })
+        .to_string();
+        let request = [&[1][..], &(head.len() as u32).to_le_bytes(), head.as_bytes()].concat();
+        let response = self.node(voter).handle(Bytes::from(request)).await;
+        let response: Value = serde_json::from_slice(&response[5..]).unwrap();
+        response["answer"]["vote"]["vote_granted"].as_bool().unwrap_or_else(|| panic!("not a vote: {response}"))
     }
 
     /// Looks at every node.
