@@ -27,8 +27,8 @@ CLIENT_ID = "scripts"
 TIMEOUT_S = 120
 # A coordinator is loading, a new partition has no leader yet, or the previous transaction is being completed.
 RETRIABLE = {3, 5, 6, 14, 15, 16, 51, 100}
-# Later versions of AddPartitionsToTxn are for brokers, and later ones of Produce take topic ids.
-HIGHEST_VERSIONS = {"AddPartitionsToTxn": 3, "Produce": 11}
+# Later versions of AddPartitionsToTxn are for brokers, and later ones of the others take topic ids.
+HIGHEST_VERSIONS = {"AddPartitionsToTxn": 3, "Produce": 11, "TxnOffsetCommit": 5}
 # The position of a batch's leader epoch, which its checksum does not cover.
 LEADER_EPOCH = slice(12, 16)
 Fields = dict[str, Any]
