@@ -238,6 +238,23 @@ fn partitions_of(response: &FetchResponse) -> Vec<i32> {
         .collect()
 }
 
+/// A follower discards a response that arrives after a change of the leader epoch. Its high watermark would then stay behind
+/// until the next write, and hide committed records from its consumers.
+#[test]
+fn a_session_repeats_the_high_watermark_for_a_client_in_another_leader_epoch() {
+    let (mut client, topic) = with_records("session-epoch");
+    let mut topics = asked(&topic, &[6]);
+    let id = client.call(FETCH, &session(0, 0).with_topics(topics.clone())).session_id;
+    assert!(client.call(FETCH, &session(id, 1).with_topics(topics.clone())).responses.is_empty());
+
+    topics[0].partitions[0].current_leader_epoch = 0;
+    let response = client.call(FETCH, &session(id, 2).with_topics(topics));
+    assert_eq!(partitions_of(&response), [0]);
+    assert_eq!(first_of(&response).error_code, 0);
+    assert_eq!(first_of(&response).high_watermark, 6);
+    assert!(client.call(FETCH, &session(id, 3)).responses.is_empty());
+}
+
 #[test]
 fn a_session_answers_only_for_what_changed() {
     let (mut client, topic) = (client(), unique("session"));

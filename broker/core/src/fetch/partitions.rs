@@ -229,8 +229,13 @@ impl<T: Default> Partitions<T> {
 
     #[inline]
     fn update(&mut self, slot: usize, params: Params) {
-        let known = &mut self.entries[slot].wanted.params;
+        let entry = &mut self.entries[slot];
+        let known = &mut entry.wanted.params;
         if *known != params {
+            if known.current_leader_epoch != params.current_leader_epoch {
+                // A follower discards a response of an earlier leader epoch, so it may lack the high watermark.
+                entry.high_watermark = -1;
+            }
             self.max_bytes = self.max_bytes - max_bytes(known) + max_bytes(&params);
             *known = params;
             self.mark(slot);
