@@ -6,7 +6,7 @@ use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED};
 use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, log_dirs, requests};
 
-use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, fetch, stored, ten};
+use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, stored, ten, try_batches_from};
 use super::support::{Destination, request};
 
 const NODES: [i32; 3] = [1, 2, 3];
@@ -44,11 +44,15 @@ fn succession(cluster: &Cluster) -> [i32; 3] {
 /// Waits until these nodes serve the same offsets, and compares their batches with `expected`.
 fn assert_replicas(cluster: &Cluster, nodes: &[i32], (start, end): (i64, i64), expected: &[Bytes]) {
     for node in nodes {
-        cluster.until(&format!("node {node} to serve offsets {start} to {end}"), || {
-            let data = fetch(&mut cluster.client(*node), start);
-            ((data.log_start_offset, data.high_watermark) == (start, end)).then_some(())
-        });
-        assert_eq!(batches_from(&mut cluster.client(*node), start), expected, "{DATA_LOSS} node {node}");
+        // Any fetch may fail, as when a slow node leaves the ISR or changes its role. That is not the end of its log.
+        let fetch = |offset| {
+            let mut response = cluster.ask(*node, requests::FETCH, &requests::fetch_request(TOPIC, 0, offset, 0, 0))?;
+            let data = response.responses.pop()?.partitions.pop()?;
+            (data.error_code == 0 && data.log_start_offset == start && data.high_watermark == end).then_some(data)
+        };
+        let what = format!("node {node} to serve offsets {start} to {end}");
+        let batches = cluster.until(&what, || try_batches_from(start, fetch));
+        assert_eq!(batches, expected, "{DATA_LOSS} node {node}");
     }
 }
 

@@ -63,12 +63,20 @@ pub(crate) fn fetch(client: &mut Client, offset: i64) -> PartitionData {
 }
 
 /// All batches that a replica serves from `offset` on.
-pub(crate) fn batches_from(client: &mut Client, mut offset: i64) -> Vec<Bytes> {
+pub(crate) fn batches_from(client: &mut Client, offset: i64) -> Vec<Bytes> {
+    try_batches_from(offset, |offset| Some(fetch(client, offset))).unwrap()
+}
+
+/// The batches that `fetch` returns from `offset` on, until a response has no records. `None` if a fetch fails before that.
+pub(crate) fn try_batches_from(
+    mut offset: i64,
+    mut fetch: impl FnMut(i64) -> Option<PartitionData>,
+) -> Option<Vec<Bytes>> {
     let mut batches = Vec::new();
     loop {
-        let mut records = fetch(client, offset).records.unwrap_or_default();
+        let mut records = fetch(offset)?.records.unwrap_or_default();
         if records.is_empty() {
-            return batches;
+            return Some(batches);
         }
         while !records.is_empty() {
             offset = header(&records).last_offset() + 1;
