@@ -103,7 +103,9 @@ async fn a_new_directory_has_the_id_that_it_is_given_and_keeps_it() {
 fn a_thread_that_is_not_the_runtimes_may_propose() {
     let directory = in_memory();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let quorum = runtime.block_on(start(options(directory.path())));
+    // Escaping the largest command takes seconds of CPU time in a debug build, and far longer on a busy machine.
+    let options = Options { request_timeout: Duration::from_secs(300), ..options(directory.path()) };
+    let quorum = runtime.block_on(start(options));
     assert_eq!(quorum.propose_blocking(Command("one".to_owned())), Ok(Reply("1".to_owned())));
     let bytes = COMMAND_MAX + 1;
     let large = quorum.propose_blocking(Command("x".repeat(bytes)));

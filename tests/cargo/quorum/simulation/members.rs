@@ -357,20 +357,19 @@ async fn members_come_and_go_under_faults_and_nothing_is_lost() {
     }
 }
 
-/// Ends whoever leads until this node does: it hears of it first.
+/// Makes this voter the leader: the current leader crashes when only this follower has its last entry.
 async fn lead(world: &mut World, wanted: u64) {
-    for _ in 0..20 {
-        let (leader, _) = world.leader().await;
-        if leader == wanted {
-            return;
-        }
-        world.crash(leader);
-        world.node(wanted).leader_connection_lost(leader);
-        world.leader().await;
-        world.start(leader).await;
-        world.pass(Duration::from_secs(1)).await;
+    let (leader, _) = world.leader().await;
+    if leader == wanted {
+        return;
     }
-    panic!("node {wanted} never led");
+    let others = world.up().into_iter().filter(|id| *id != wanted);
+    world.net.lock().cut.extend(others.map(|other| (leader, other)));
+    world.say().await;
+    world.crash(leader);
+    assert_eq!(world.leader().await.0, wanted);
+    world.heal().await;
+    world.pass(Duration::from_secs(1)).await;
 }
 
 /// Takes a node out, empties its disk, and adds it again.
