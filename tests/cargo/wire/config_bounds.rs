@@ -96,7 +96,12 @@ fn config_errors_begin_with_kafkas_text() {
     for (kind, name, key, start) in [
         (4, "", "num.partitions", "Cannot update these configs dynamically: [num.partitions]"),
         (4, "", "ssl.keystore.type", "These security configs can be dynamically updated only per-listener"),
-        (32, "g", "share.session.timeout.ms", "share.session.timeout.ms must be greater than or equal to group.share."),
+        (
+            32,
+            "g",
+            "share.session.timeout.ms",
+            "share.session.timeout.ms must be in the range 45000 to 60000 inclusive.",
+        ),
     ] {
         let (_, message) = requests::alter(&mut client, &requests::alter_request(kind, name, key, 0, Some("5")));
         assert!(message.starts_with(start), "{message}");

@@ -97,24 +97,21 @@ pub fn validate_all(overrides: &BTreeMap<String, String>, broker: &Config) -> Re
     let number = |name: &str| overrides.get(name).and_then(|value| value.trim().parse::<i64>().ok());
     for (name, least, most) in BOUNDED {
         let Some(value) = number(name) else { continue };
-        if value < broker.values.long(least) {
+        let min = broker.values.long(least);
+        let max = broker.values.long(most);
+        if !(min..=max).contains(&value) {
             let message = format!(
-                "{name} must be greater than or equal to {least}={}, but is {value}.",
-                broker.values.long(least)
+                "{name} must be in the range {min} to {max} inclusive. It is {value}, and the broker has {least}={min} and \
+                 {most}={max}."
             );
-            return Err(ConfigError::new(name, Some(&value.to_string()), message));
-        }
-        if value > broker.values.long(most) {
-            let message =
-                format!("{name} must be less than or equal to {most}={}, but is {value}.", broker.values.long(most));
             return Err(ConfigError::new(name, Some(&value.to_string()), message));
         }
     }
     let max_standbys = broker.streams_groups.num_standby_replicas.max;
     if let Some(value) = number(STANDBY_REPLICAS).filter(|value| *value > i64::from(max_standbys)) {
         let message = format!(
-            "{STANDBY_REPLICAS} must be less than or equal to group.streams.max.standby.replicas={max_standbys}, but \
-             is {value}."
+            "{STANDBY_REPLICAS} must be less than or equal to {max_standbys}. It is {value}, and the broker has \
+             group.streams.max.standby.replicas={max_standbys}."
         );
         return Err(ConfigError::new(STANDBY_REPLICAS, Some(&value.to_string()), message));
     }
