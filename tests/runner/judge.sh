@@ -1,20 +1,18 @@
 # shellcheck shell=bash
-# Sourced by ../run. Runs what the parts are made of, each with a log of its own in $logs; tries once more, by itself, what failed;
-# sums up. A failure that says that data is lost or wrong is never tried again: it ends the run at once, unless KEEP_GOING=1.
+# Sourced by ../run. Runs what the parts are made of, each with a log of its own in $logs, and prints the summary.
+# Our own tests are never retried. Other people's clients and suites are retried once, unless a check of their data failed.
 #
-# The caller sets $logs and $scratch (a new directory), and defines `again KIND NAME PIECE`, which runs a piece with all it needs.
+# The caller sets $logs and $scratch (a new directory), and defines `again KIND NAME`, which runs a client or suite with all it needs.
 
-# shellcheck source=loss.sh
-source "$(dirname "${BASH_SOURCE[0]}")/loss.sh"
+: "${logs:?}" "${scratch:?}"
 
 limit=1500     # seconds that anything may take after its compilers last worked; nothing takes half of it
 test_limit=300 # seconds for each test of a Rust program
-most=3         # so many may fail at first and pass alone, and all has passed
+most=3         # so many clients and suites may need their retry in a run that passes
 ran=$scratch/ran # KIND NAME [CHECK] of whatever was started, a line each
 : >"$ran"
 mkfifo "$scratch/silence" && exec {silence}<>"$scratch/silence" # to wait on without a process that could be left over
-declare -A mended=() # by name: how many of its pieces passed when they were tried again
-unsteady=()          # a line about each of these
+declare -A retry_logs=() # by name, for each client or suite that passed on its retry
 
 # shellcheck source=records.sh
 source "$(dirname "${BASH_SOURCE[0]}")/records.sh"
@@ -106,11 +104,8 @@ attempt() { # NAME CMD...: output to $logs/NAME.log; exit status, wall seconds a
 judge() { # KIND NAME CMD...
   rm -f "$logs/$2.status" "$scratch/passed-$2"
   echo "$1 $2 $check" >>"$ran"
-  echo "${JACKDAW_BIN:-}" >"$scratch/binary-$2" # for a retry
-  rm -rf "$logs/$2".again-* "$logs/$2.first"
-  if attempt "${@:2}"; then touch "$scratch/passed-$2"; return; fi
-  revoke_record
-  ! is_loss "$1" "$2" || lost "$2"
+  rm -rf "$logs/$2".again.* "$logs/$2.first"
+  if attempt "${@:2}"; then touch "$scratch/passed-$2"; else revoke_record; fi
 }
 within() { local limit=$1 test_limit=$1; "${@:2}"; } # SECONDS CMD...: with another time limit for what CMD judges
 succeeded() { # NAME: waits until another lane has run it; fails if it failed
@@ -119,19 +114,6 @@ succeeded() { # NAME: waits until another lane has run it; fails if it failed
   read -r status _ <"$logs/$1.status"
   return "$status"
 }
-lost() { # NAME
-  echo "   LOSS: $1 reports lost or corrupt data; such a failure is never retried"
-  [[ -n ${KEEP_GOING:-} ]] || kill -USR1 $$
-}
-end_at_once() {
-  trap '' USR1
-  say "aborting the run (set KEEP_GOING=1 to run the remaining tests)"
-  end_children
-  wait
-  summary
-  exit 1
-}
-trap end_at_once USR1
 
 concurrently() { # COUNT FUNCTION ARGUMENT...: FUNCTION ARGUMENT for each, COUNT of them at a time
   local argument pid pids=() alive
@@ -150,74 +132,44 @@ concurrently() { # COUNT FUNCTION ARGUMENT...: FUNCTION ARGUMENT for each, COUNT
 at_once() { local kind=$2 function=$3; concurrently "$1" judge_one "${@:4}"; } # COUNT KIND FUNCTION NAME...: judges FUNCTION NAME for each
 judge_one() { as_check "${part:-}:${1#"$kind"-}" judge "$kind" "$1" "$function" "$1"; } # `run_part` sets $part
 
-failed_tests() { # LOG of a test program: the names of the tests that failed
-  awk '
-    /^failures:$/ {count = 0; listed = 1; next} # the second such list has the names
-    /^test result: / {for (i = 1; i <= count; i++) print names[i]; count = listed = 0}
-    listed && /^    [^ ]/ {names[++count] = substr($0, 5)}' "$1"
+# A retry must not hide lost or corrupt data. tests/clients/README.md defines the codes.
+has_failed() { grep -q "^FAIL .*\[$1\]" "$2"; } # CODE LOG
+data_check_failed() { # LOG
+  grep -qF '[DATA_LOSS]' "$1" || has_failed INTEGRITY "$1" || { has_failed READBACK "$1" && ! has_failed TRANSFER "$1"; }
 }
 
-pieces() { # KIND NAME: what of it is tried once more, a line each; nothing where that would show nothing
-  case $1 in
-    cargo) # the tests that failed, each after a tab; the whole program if it crashed; nothing if it hung
-      if grep -q '^test result: ' "$logs/$2.log"; then failed_tests "$logs/$2.log" | sed "s/^/$2\t/"
-      elif [[ ! -e $scratch/hung-$2 ]]; then echo "$2"; fi ;;
-    client | login | suite | scenario | example | misuse | benchmark | packages | chaos | operator | finds | short | interrupted) echo "$2" ;;
-  esac
-}
-
-second_tries() { # each by itself, as nothing else runs any more
-  local all line kind name status pieces piece log tries=0
-  mapfile -t all <"$ran"
+retry_clients_and_suites() { # one at a time, as nothing else runs any more
+  local all line kind name tries=0
+  mapfile -t all < <(grep -E '^(client|login|suite) ' "$ran")
   for line in "${all[@]}"; do
     read -r kind name _ <<<"$line"
-    read -r status _ <"$logs/$name.status"
-    if ((status == 0)) || is_loss "$kind" "$name"; then continue; fi
-    mapfile -t pieces < <(pieces "$kind" "$name")
+    [[ ! -e $scratch/passed-$name ]] || continue
+    if data_check_failed "$logs/$name.log"; then echo "   $name is not retried, because it reports lost or corrupt data"; continue; fi
+    ((++tries <= 12)) || { echo "   too many failures: the others are not retried"; break; }
+    say "retrying $name"
     # A retry may overwrite the directory of the first attempt, or resume from it.
-    if ((${#pieces[@]})) && [[ -d $logs/$name ]]; then cp -a "$logs/$name" "$logs/$name.first"; fi
-    for piece in "${pieces[@]}"; do
-      ((tries > 0)) || say "retrying the failed tests, one at a time"
-      ((++tries <= 12)) || { echo "   too many failures: the others are not retried"; return; }
-      log=$name.again-$tries
-      echo "   $log retries ${piece//$'\t'/ }"
-      # A name that no test has would pass, too.
-      if JACKDAW_BIN=$(<"$scratch/binary-$name") attempt "$log" again "$kind" "$name" "$piece" &&
-        [[ $piece != *$'\t'?* || $(count '^test .* ok$' "$logs/$log.log") != 0 ]]; then
-        mended[$name]=$((${mended[$name]:-0} + 1))
-        unsteady+=("${piece//$'\t'/ }: $name.log, $log.log")
-      fi
-    done
+    [[ ! -d $logs/$name ]] || cp -a "$logs/$name" "$logs/$name.first"
+    if attempt "$name.again" again "$kind" "$name"; then retry_logs[$name]=$name.again.log; fi
+  done
+  ((${#retry_logs[@]} <= most)) || return 0
+  for name in "${!retry_logs[@]}"; do
+    touch "$scratch/passed-$name"
+    record "$(awk -v name="$name" '$2 == name {print $3}' "$ran")"
   done
 }
 
-record_retried() { # only other people's clients and suites earn a record on a retry
-  local kind name of
-  ((${#unsteady[@]} <= most)) || return 0
-  while read -r kind name of; do
-    [[ $kind =~ ^(client|login|suite)$ && -n $of && -n ${mended[$name]:-} ]] || continue
-    touch "$scratch/passed-$name"
-    record "$of"
-  done <"$ran"
-}
-
 summary() { # [CMD...]: exits 0 if all passed, and CMD succeeds too
-  local all line kind name log status seconds cpu ok later bad again raced=() failed=0 total_ok=0 total_later=0 total_bad=0
+  local all line kind name log status seconds cpu ok later bad raced=() failed=0 total_ok=0 total_later=0 total_bad=0
   mapfile -t all <"$ran"
   printf '\n%-32s %6s %6s %6s %7s %7s\n' '' ok skip FAIL 'wall s' 'CPU s'
   for line in "${all[@]}"; do
     read -r kind name _ <<<"$line"
-    log=$logs/$name.log again=${mended[$name]:-0}
+    log=$logs/$name.log
     [[ -e $logs/$name.status ]] || { printf '%-32s did not finish\n' "$name"; failed=1; continue; }
     read -r status seconds cpu <"$logs/$name.status"
-    if ((again > 0)); then
-      case $kind in
-        cargo) (($(pieces cargo "$name" | wc -l) > again)) || status=0 ;;
-        *) status=0 log=$(ls "$logs/$name".again-*.log) ;;
-      esac
-    fi
+    [[ -z ${retry_logs[$name]:-} ]] || status=0 log=$logs/${retry_logs[$name]}
     case $kind in
-      cargo) ok=$(($(count '^test .* \.\.\. ok$' "$log") + again)) later=$(count '^test .* \.\.\. ignored' "$log") ;;
+      cargo) ok=$(count '^test .* \.\.\. ok$' "$log") later=$(count '^test .* \.\.\. ignored' "$log") ;;
       suite)
         ok=$(count '^PASS' "$log") later=$(count '^later ' "$log")
         mapfile -t -O ${#raced[@]} raced < <(sed -n 's/^again //p' "$log") ;;
@@ -227,16 +179,16 @@ summary() { # [CMD...]: exits 0 if all passed, and CMD succeeds too
     esac
     bad=0
     if ((status != 0)); then
-      bad=$(($(count '^FAIL |^test .* FAILED$' "$log") - again)) failed=1
+      bad=$(count '^FAIL |^test .* FAILED$' "$log") failed=1
       ((bad > 0)) || bad=1
     fi
     printf '%-32s %6d %6d %6d %7d %7s\n' "$name" "$ok" "$later" "$bad" "$seconds" "$cpu"
     ((total_ok += ok, total_later += later, total_bad += bad))
   done
-  if ((${#unsteady[@]})); then
-    printf '\nflaky: failed, then passed on retry; both logs are in %s\n' "${logs#"$PWD"/}"
-    printf '   %s\n' "${unsteady[@]}"
-    ((${#unsteady[@]} <= most)) || { echo "   more than $most flaky tests: the run fails"; failed=1; ((total_bad += ${#unsteady[@]})); }
+  if ((${#retry_logs[@]})); then
+    printf '\nflaky clients and suites: they failed, then passed on retry; both logs are in %s\n' "${logs#"$PWD"/}"
+    for name in "${!retry_logs[@]}"; do echo "   $name: $name.log, ${retry_logs[$name]}"; done
+    ((${#retry_logs[@]} <= most)) || { echo "   more than $most are flaky: the run fails"; failed=1; ((total_bad += ${#retry_logs[@]})); }
   fi
   if ((${#raced[@]})); then
     printf '\ntiming-dependent third-party tests that their suites ran twice:\n'

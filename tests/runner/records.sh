@@ -92,7 +92,7 @@ has_passed() { # CHECK: it has steps, and each has passed
   [[ -n $steps ]]
 }
 record() { # CHECK: if it has passed
-  has_passed "$1" || return 0
+  [[ -n $1 ]] && has_passed "$1" || return 0
   is_unchanged "$1" || { echo "   not recorded: the inputs of $1 changed during the run"; return 0; }
   mkdir -p "$records" && echo "$1" >"$records/${keys[$1]}"
 }

@@ -33,7 +33,7 @@ soak_availability_stage() {
   on_release programs availability
   within 900 programs starvation
   mapfile -t rows < <(tests/scenarios/gray-failures --list)
-  on_release scenarios "${rows[@]/#/gray-failures+}" # each row has its own time limit and retry
+  on_release scenarios "${rows[@]/#/gray-failures+}" # each row has its own time limit
   on_release scenarios production-day production-day+--large production-day+--small
 }
 with_fresh_seeds() { (unset MODEL_SEEDS SIM_SEEDS; judge cargo "fresh-$1" run_program "$1"); } # PROGRAM: with its usual number of seeds

@@ -6,7 +6,7 @@ use jackdaw_checker::{Kind, Report, Weight};
 use jackdaw_client::ClientError;
 use jackdaw_protocol::messages::ResponseError;
 
-/// `rdkafka.py` and `tests/runner/loss.sh` have the same code.
+/// `rdkafka.py` and `tests/run` have the same code.
 pub(crate) const CODE: &str = "[DATA_LOSS]";
 
 /// Adds the code to a complaint.
