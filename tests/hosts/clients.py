@@ -37,7 +37,7 @@ class Client:
         """Checks that the topic has each number below `count` once."""
         read = sorted(map(int, self.run("consume", topic, "--from-beginning", "--exit").split()))
         missing = len(set(range(count)) - set(read))
-        details = f"[DATA_LOSS] {count} were acknowledged, {len(read)} read, and {missing} are missing"
+        details = f"{count} were acknowledged, {len(read)} read, and {missing} are missing"
         check(name, count > 0 and read == list(range(count)), details)
 
 

@@ -43,7 +43,7 @@ def single(guest):
     check("single.yaml serves the registry and the console", "typed-value" in page, page)
     recreate(file)
     read = local.run("consume", "typed", "--exit", "--decode=value", registry)
-    check("its volume outlasts the container", read == "7\n", f"[DATA_LOSS] {read!r}")
+    check("its volume outlasts the container", read == "7\n", repr(read))
     compose(file, "down")
 
 

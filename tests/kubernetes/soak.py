@@ -169,7 +169,7 @@ class Load:
     def check_records(self, when):
         read = sorted(map(int, self.release.jackdaw("consume", "orders", "--from-beginning", "--exit").split()))
         missing = len(set(range(self.count)) - set(read))
-        details = f"[DATA_LOSS] {self.count} were acknowledged, {len(read)} read, and {missing} are missing"
+        details = f"{self.count} were acknowledged, {len(read)} read, and {missing} are missing"
         check(f"{self.release.namespace}: each record exists once {when}", read == list(range(self.count)), details)
 
 
@@ -659,7 +659,7 @@ def lose_backed_up_release(namespace, values):
 def check_restored(release):
     read = release.jackdaw("consume", "orders", "--group", "billing", "--exit").split()
     is_complete = list(map(int, read)) == list(range(40, 100))
-    check(f"{release.namespace}: the group resumes in the restored topic", is_complete, f"[DATA_LOSS] {read}")
+    check(f"{release.namespace}: the group resumes in the restored topic", is_complete, str(read))
 
 
 def restore():

@@ -210,10 +210,10 @@ public class MigratingClients {
         Set<Position> seen = new HashSet<>();
         for (Entry entry : history(group)) {
             Content expected = committed.get(entry.position());
-            require(entry.content().equals(expected), "[DATA_LOSS] " + group + " consumed " + entry + "; committed there: " + expected);
-            require(seen.add(entry.position()), "[DATA_LOSS] " + group + " consumed " + entry + " twice");
+            require(entry.content().equals(expected), "" + group + " consumed " + entry + "; committed there: " + expected);
+            require(seen.add(entry.position()), "" + group + " consumed " + entry + " twice");
         }
-        for (Position position : required) require(seen.contains(position), "[DATA_LOSS] " + group + " missed " + position);
+        for (Position position : required) require(seen.contains(position), "" + group + " missed " + position);
         System.err.println(group + " consumed " + seen.size() + " of " + committed.size() + " records; the others were compacted");
     }
 

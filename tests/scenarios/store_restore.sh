@@ -61,8 +61,8 @@ check_restore() { # URL ENDPOINT ACCESS_KEY SECRET_KEY
   step "the cluster is restored" restore --yes
   start_nodes
   step "the replicas are in the ISR" wait_in_sync
-  step "the tiered topic has every record [DATA_LOSS]" has_history
-  step "the backed-up topic has every record [DATA_LOSS]" has_orders
-  step "the group resumes at its offset [DATA_LOSS]" has_offset
-  step "the schema exists [DATA_LOSS]" has_schema
+  step "the tiered topic has every record" has_history
+  step "the backed-up topic has every record" has_orders
+  step "the group resumes at its offset" has_offset
+  step "the schema exists" has_schema
 }

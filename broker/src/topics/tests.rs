@@ -405,7 +405,7 @@ async fn records_of_a_remounted_disk_that_retention_by_size_has_passed_are_kept(
     found.set_strays_aside(&topics.image(), &test.broker().config(), topics.dirs());
     let entries = topics.dirs()[0].dir().discarded();
     let found = Vec::from_iter(entries.iter().map(|it| (it.entry.end_offset, it.entry.reason, it.entry.severity)));
-    assert_eq!(found, [(2, Reason::Retention, Severity::Unconfirmed)], "[DATA_LOSS]");
+    assert_eq!(found, [(2, Reason::Retention, Severity::Unconfirmed)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -438,6 +438,6 @@ async fn committed_records_that_only_a_remounted_disk_has_are_an_incident() {
         let mut entries: Vec<_> = topics.dirs()[0].dir().discarded().iter().map(describe).collect();
         entries.sort_by_key(|it| it.0);
         let expected = [(0, 1, Reason::Duplicate, Severity::Ordinary), (1, 4, Reason::Diverged, Severity::Incident)];
-        assert_eq!(entries, expected, "[DATA_LOSS]");
+        assert_eq!(entries, expected);
     }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Cluster, DATA_LOSS, commands};
+use jackdaw_test_support::{Cluster, commands};
 use serde_json::Value;
 
 use crate::diagnosis;
@@ -27,7 +27,7 @@ pub(crate) fn check_records(cluster: &Cluster, (topic, index): Partition, acks: 
     let stored: BTreeMap<_, _> = records.iter().map(|it| (it.offset, it.text())).collect();
     let lost = acks.iter().filter(|it| stored.get(&it.offset).is_none_or(|value| *value != it.value));
     let offsets: Vec<_> = lost.map(|it| it.offset).collect();
-    assert!(offsets.is_empty(), "{DATA_LOSS} {}-{index} lacks the acknowledged records at {offsets:?}", topic.name());
+    assert!(offsets.is_empty(), "{}-{index} lacks the acknowledged records at {offsets:?}", topic.name());
 }
 
 /// `output` is all that the nodes have logged.

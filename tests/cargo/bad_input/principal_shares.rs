@@ -175,7 +175,7 @@ fn active_producers_above_the_limit_are_evicted_from_the_flooded_topic() {
     }
     set(&mut broker.client(), "producer.state.max.bytes", 65_536);
     broker.wait_for_log("evicted active producers");
-    assert_eq!(requests::produce(&mut bob, "bob", 0, &first_batch(0)), offset, "[DATA_LOSS] a retry is written twice");
+    assert_eq!(requests::produce(&mut bob, "bob", 0, &first_batch(0)), offset, "a retry is written twice");
 }
 
 fn share_fetch(group: &str, member: usize) -> ShareFetchRequest {

@@ -312,7 +312,7 @@ fn a_flood_of_producers_is_rejected_and_evicts_no_active_one() {
         .collect();
     broker.wait_for_log("raise producer.state.max.bytes");
 
-    assert_eq!(requests::produce(&mut client, "flooded", 0, &first(1)), offset, "[DATA_LOSS] a retry is written twice");
+    assert_eq!(requests::produce(&mut client, "flooded", 0, &first(1)), offset, "a retry is written twice");
     assert_eq!((errors[100], errors[399]), (0, NOT_ENOUGH_REPLICAS));
     requests::produce(&mut client, "flooded", 0, &Batch::of(["value"]).producer(1, 0, 1));
     requests::produce(&mut client, "quiet", 0, &first(2));

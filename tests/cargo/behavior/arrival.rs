@@ -2,7 +2,7 @@
 
 use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::log_dirs::{move_to, places};
-use jackdaw_test_support::{Client, DATA_LOSS, Options, requests, segments};
+use jackdaw_test_support::{Client, Options, requests, segments};
 
 use crate::log_dirs::Dirs;
 use crate::retention::{a_round, create, segment, start_of, starts_at};
@@ -28,7 +28,7 @@ fn records_with_old_timestamps_stay_for_the_retention_after_their_arrival() {
     backfill(client, "brief", &[("retention.ms", "200")]);
     starts_at(client, "brief", 20);
     a_round(client);
-    assert_eq!(start_of(client, "kept"), 0, "{DATA_LOSS}");
+    assert_eq!(start_of(client, "kept"), 0);
 }
 
 #[test]
@@ -111,5 +111,5 @@ fn a_move_to_another_directory_keeps_the_arrival_times() {
     requests::alter_topic(client, "moved", &[("retention.ms", &DAY_MS.to_string())]);
     starts_at(client, "moved", 10);
     a_round(client);
-    assert_eq!(start_of(client, "moved"), 10, "{DATA_LOSS}");
+    assert_eq!(start_of(client, "moved"), 10);
 }

@@ -46,12 +46,12 @@ fn write(dir: &Path) {
 
 fn check(dir: &Path) {
     let broker = Options::new().set("log.discarded.retention.ms", i64::MAX).data_dir(dir).start();
-    let [entry] = &entries(dir)[..] else { panic!("[DATA_LOSS] expected one entry: {:?}", entries(dir)) };
+    let [entry] = &entries(dir)[..] else { panic!("expected one entry: {:?}", entries(dir)) };
     assert_eq!(entry["reason"], "reassigned");
     let printed = jackdaw(&["log", "discarded", "--records", entry["path"].as_str().unwrap()]);
     let values: Vec<Value> =
         printed.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["payload"].take()).collect();
-    assert_eq!(values, VALUES, "[DATA_LOSS]");
+    assert_eq!(values, VALUES);
 
     // The broker knows the entry too, or it would not remove it with its topic.
     jackdaw(&["topic", "delete", TOPIC, "--purge", "--yes", "-b", &broker.address().to_string()]);

@@ -48,7 +48,7 @@ fn check(dir: &Path) {
     assert_eq!(mirror["forward"], true);
     let client = &mut broker.client();
     assert_eq!(requests::produce(client, "promoted", 0, &batch()), 0, "a retry is stored twice");
-    assert_eq!(requests::texts(client, "promoted", 0)[..2], VALUES, "[DATA_LOSS]");
+    assert_eq!(requests::texts(client, "promoted", 0)[..2], VALUES);
 }
 
 #[test]

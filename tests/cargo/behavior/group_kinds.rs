@@ -16,7 +16,7 @@ use jackdaw_test_support::messages::{
     share_acknowledge_request, share_fetch_request,
 };
 use jackdaw_test_support::requests::{self, text, topic};
-use jackdaw_test_support::{Client, DATA_LOSS, PATIENCE};
+use jackdaw_test_support::{Client, PATIENCE};
 
 pub(crate) const TOPIC: &str = "work";
 pub(crate) const CONSUMERS: &str = "consumers";
@@ -285,5 +285,5 @@ pub(crate) fn check(client: &mut Client) {
     assert_eq!((member.member_id.as_str(), &member.assignment.topic_partitions[0].partitions[..]), (MEMBER, &[0][..]));
     // Offset 5 was never acknowledged. Its first delivery is stored only if the session closed before the shutdown.
     let acquired = ShareSession::default().acquire_up_to(client, 5);
-    assert!(matches!(acquired[..], [(2, 2), (5, 1 | 2)]), "{DATA_LOSS} {acquired:?}");
+    assert!(matches!(acquired[..], [(2, 2), (5, 1 | 2)]), "{acquired:?}");
 }

@@ -112,7 +112,7 @@ fn a_new_log_does_not_accept_the_second_batch_before_the_first() {
     let (mut client, name) = with_topic("second");
     let me = producer_id(&mut client);
     let errors = [1, 2, 0, 1, 2].map(|sequence| send(&mut client, &name, me, sequence, 1).0);
-    assert_eq!(errors, [POSTPONED, POSTPONED, 0, 0, 0], "[DATA_LOSS] the first batch was overtaken");
+    assert_eq!(errors, [POSTPONED, POSTPONED, 0, 0, 0], "the first batch was overtaken");
     assert_eq!(texts(&mut client, &name, 0), ["0", "1", "2"]);
 }
 
@@ -152,7 +152,7 @@ fn a_batch_does_not_overtake_one_that_was_rejected_before_the_topic_existed() {
     requests::create_topic(&mut client, &name, 1);
     requests::produce(&mut client, &name, 0, &Batch::of(["other"]));
     let errors = [6, 5, 6].map(|sequence| send(&mut client, &name, me, sequence, 1).0);
-    assert_eq!(errors, [POSTPONED, 0, 0], "[DATA_LOSS] the rejected batch was overtaken");
+    assert_eq!(errors, [POSTPONED, 0, 0], "the rejected batch was overtaken");
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn pipelined_batches_wait_for_one_that_is_split_and_not_for_one_that_is_dropped(
     };
     assert_eq!(pipeline((900_001, 0), 1), [MESSAGE_TOO_LARGE, 0, 0]);
     for id in [900_002, 900_003] {
-        assert_eq!(pipeline((id, 0), 2), [MESSAGE_TOO_LARGE, POSTPONED, POSTPONED], "[DATA_LOSS] it was overtaken");
+        assert_eq!(pipeline((id, 0), 2), [MESSAGE_TOO_LARGE, POSTPONED, POSTPONED], "it was overtaken");
     }
     assert_eq!([0, 1, 2, 3].map(|sequence| send(&mut client, &name, (900_002, 0), sequence, 1).0), [0; 4]);
     assert_eq!([2, 3].map(|sequence| send(&mut client, &name, (900_003, 0), sequence, 1).0), [0; 2], "it gave up");

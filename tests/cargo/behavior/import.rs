@@ -16,7 +16,7 @@ use jackdaw_test_support::messages::write_share_group_state_request::{PartitionD
 use jackdaw_test_support::messages::{UpdateFeaturesRequest, WriteShareGroupStateRequest};
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::share_consumer::{self, ShareConsumer};
-use jackdaw_test_support::{DATA_LOSS, Options, broker, commands};
+use jackdaw_test_support::{Options, broker, commands};
 use tempfile::TempDir;
 
 use crate::group_kinds::{
@@ -105,7 +105,7 @@ fn records_that_an_earlier_release_skipped_do_not_revive_a_deleted_group_or_bloc
         requests::produce(&mut client, TOPIC, 0, &Batch::of(["new job"]));
         session.fetch(&mut client)
     });
-    assert_eq!(acquired[0].0, 0, "{DATA_LOSS} {acquired:?}");
+    assert_eq!(acquired[0].0, 0, "{acquired:?}");
 
     // The member that Kafka knew times out, and then the group can be deleted for good.
     until(|| match group_kinds::delete_group(&mut client, APPLICATION) {
@@ -128,9 +128,9 @@ fn groups_skip_no_new_record_in_a_partition_that_the_import_has_created_empty() 
     let broker = options(ours.path()).start();
     let mut client = broker.client();
     requests::produce(&mut client, TOPIC, 0, &Batch::of(["new job"; 10]));
-    assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(0, 9, 1)], "{DATA_LOSS}");
+    assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(0, 9, 1)]);
     requests::coordinator(&mut client, APPLICATION);
-    assert_eq!(group_kinds::committed(&mut client, APPLICATION), [0], "{DATA_LOSS}");
+    assert_eq!(group_kinds::committed(&mut client, APPLICATION), [0]);
 }
 
 #[test]
@@ -173,5 +173,5 @@ fn share_state_beyond_the_imported_log_does_not_cover_new_records() {
     import(source.data_dir(), ours.path(), &[]);
     let broker = options(ours.path()).start();
     requests::produce(&mut broker.client(), TOPIC, 0, &Batch::of(["job"; 3]));
-    assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(3, 5, 1)], "{DATA_LOSS}");
+    assert_eq!(ShareConsumer::new(broker.client(), WORKERS, TOPIC).fetch(500), [(3, 5, 1)]);
 }

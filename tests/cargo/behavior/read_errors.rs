@@ -63,7 +63,7 @@ fn unreadable_records_take_only_their_directory_offline_and_reach_no_consumer() 
         };
         // Once a response has begun, only closing the connection can stop it.
         if let Some((error, records)) = result {
-            assert!(records.is_empty(), "[DATA_LOSS] {topic}: zeros were served as records");
+            assert!(records.is_empty(), "{topic}: zeros were served as records");
             assert_ne!(error, 0, "{topic}");
         }
         assert!(broker.is_running(), "{topic}: {}", broker.said());

@@ -1,7 +1,7 @@
 //! The records that a shortened retention deletes are set aside as discarded records.
 
 use jackdaw_test_support::batch::now_ms;
-use jackdaw_test_support::{Broker, DATA_LOSS, Medium, Options, requests, segments};
+use jackdaw_test_support::{Broker, Medium, Options, requests, segments};
 
 use crate::retention::{a_round, create, segment, starts_at};
 
@@ -29,7 +29,7 @@ fn mistype(broker: &Broker, topic: &str) {
 fn the_records_of_a_mistyped_retention_leave_the_log_and_can_be_printed() {
     let mut broker = options().start();
     mistype(&broker, "orders");
-    assert_eq!(set_aside(&broker, "orders"), Vec::from_iter(0..30), "{DATA_LOSS}");
+    assert_eq!(set_aside(&broker, "orders"), Vec::from_iter(0..30));
     segment(&mut broker.client(), "orders", 0);
     starts_at(&mut broker.client(), "orders", 40);
     broker.kill();
@@ -42,7 +42,7 @@ fn the_records_of_a_mistyped_retention_leave_the_log_and_can_be_printed() {
     // If the kill came before the last segment's file was removed, the restarted broker has set that segment aside again.
     let mut offsets = set_aside(&broker, "orders");
     offsets.dedup();
-    assert_eq!(offsets, Vec::from_iter(0..40), "{DATA_LOSS}");
+    assert_eq!(offsets, Vec::from_iter(0..40));
     assert!(!broker.said().contains("discarded committed records"), "{}", broker.said());
 }
 
@@ -56,10 +56,10 @@ fn a_mistyped_size_or_broker_default_is_set_aside_too() {
     }
     requests::alter_topic(client, "sized", &[("retention.bytes", "1")]);
     starts_at(client, "sized", 20);
-    assert_eq!(set_aside(&broker, "sized"), Vec::from_iter(0..20), "{DATA_LOSS}");
+    assert_eq!(set_aside(&broker, "sized"), Vec::from_iter(0..20));
     assert_eq!(requests::alter(client, &requests::alter_request(4, "", "log.retention.ms", 0, Some("7"))).0, 0);
     starts_at(client, "inherits", 30);
-    assert_eq!(set_aside(&broker, "inherits"), Vec::from_iter(0..30), "{DATA_LOSS}");
+    assert_eq!(set_aside(&broker, "inherits"), Vec::from_iter(0..30));
 }
 
 #[test]
@@ -103,6 +103,6 @@ fn after_a_restart_only_a_log_far_beyond_its_retention_is_set_aside() {
     for topic in ["mistyped", "expired"] {
         starts_at(&mut broker.client(), topic, 10);
     }
-    assert_eq!(set_aside(&broker, "mistyped"), Vec::from_iter(0..10), "{DATA_LOSS}");
+    assert_eq!(set_aside(&broker, "mistyped"), Vec::from_iter(0..10));
     assert!(set_aside(&broker, "expired").is_empty());
 }

@@ -33,7 +33,7 @@ fn create_and_delete(broker: &Broker) {
 
 fn check(broker: &Broker) {
     jackdaw(broker, "topic undelete orders --as back");
-    assert_eq!(requests::texts(&mut broker.client(), "back", 0), VALUES, "[DATA_LOSS]");
+    assert_eq!(requests::texts(&mut broker.client(), "back", 0), VALUES);
     assert_eq!(jackdaw(broker, "consume back --group billing --from-beginning --exit"), "third\n");
 }
 

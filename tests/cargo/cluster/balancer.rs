@@ -34,7 +34,7 @@ fn fill(cluster: &Cluster, partitions: i32) {
 
 fn assert_complete(cluster: &Cluster, partitions: i32) {
     for index in 0..partitions {
-        assert_eq!(texts(&cluster.read_all("orders", index)), expected(100), "[DATA_LOSS] in partition {index}");
+        assert_eq!(texts(&cluster.read_all("orders", index)), expected(100), "in partition {index}");
     }
 }
 
@@ -117,7 +117,7 @@ fn throttled_drain_is_cancelled_from_another_terminal() {
         assert_eq!(output, format!("cancelled 1 reassignments\nuncordoned broker {broker}\n"));
         assert!(drain.join().unwrap().unwrap_err().contains("cancelled or replaced"));
     });
-    assert_eq!(cluster.read_all("orders", 0).len(), 12, "[DATA_LOSS]");
+    assert_eq!(cluster.read_all("orders", 0).len(), 12);
 }
 
 #[test]

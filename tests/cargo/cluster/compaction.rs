@@ -242,7 +242,7 @@ fn a_copy_of_a_compacted_log_continues_under_a_new_leader() {
     cluster.wait_for("the replica to serve the scenario's offsets", |cluster| {
         (high_watermark(cluster, copying) >= 6).then_some(())
     });
-    assert_eq!(offsets(&cluster, copying), BTreeSet::from([0, 1, 2, 3]), "[DATA_LOSS] the replicas differ");
+    assert_eq!(offsets(&cluster, copying), BTreeSet::from([0, 1, 2, 3]), "the replicas differ");
 }
 
 #[test]

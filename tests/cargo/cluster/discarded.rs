@@ -103,7 +103,7 @@ fn records_that_an_unclean_election_discards_are_reported_and_brought_back() {
     let entry = entries(&cluster)[0]["path"].as_str().unwrap().to_owned();
     let records = jackdaw(&["log", "discarded", "--records", &entry], "").expect(0).out;
     jackdaw(&["produce", TOPIC, "--json", "-b", &cluster.bootstrap()], &records).expect(0);
-    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(6), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(6));
 
     std::fs::remove_dir_all(entry).unwrap();
     cluster.wait_for("the incident to be closed", |cluster| (!doctor(cluster).contains(FINDING)).then_some(()));
@@ -216,7 +216,7 @@ fn stray_of_a_partition_with_one_replica_does_not_expire() {
     cluster.start_node(2);
     cluster.wait_for("the expiry", |it| it.said(2).contains("removing an expired stray").then_some(()));
     wait_entries(&cluster, &["topic"], &json!([["single"]]));
-    assert_eq!(cluster.said(2).matches("removing an expired stray").count(), 1, "[DATA_LOSS]");
+    assert_eq!(cluster.said(2).matches("removing an expired stray").count(), 1);
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn deleted_records_that_a_backup_restores_are_kept_but_not_served() {
     delete_another_entry(&cluster);
     wait_entries(&cluster, &["reason", "kept_from", "end_offset"], &json!([["restored", 0, 4]]));
     let entry = entries(&cluster)[0]["path"].as_str().unwrap().to_owned();
-    assert_eq!(jackdaw(&["log", "discarded", "--records", &entry], "").expect(0).out.lines().count(), 4, "[DATA_LOSS]");
+    assert_eq!(jackdaw(&["log", "discarded", "--records", &entry], "").expect(0).out.lines().count(), 4);
 }
 
 #[test]
@@ -307,7 +307,7 @@ fn corrupt_uncommitted_batch(min_isr: &str, byte: u64) -> Vec<String> {
     cluster.produce(TOPIC, 0, &numbered(3, 3));
     let (large, others): (Vec<_>, Vec<_>) =
         texts(&cluster.read_all(TOPIC, 0)).into_iter().partition(|text| text.starts_with('x'));
-    assert_eq!(others, expected(6), "[DATA_LOSS]");
+    assert_eq!(others, expected(6));
     wait_entries(&cluster, &["incident", "end_offset"], &json!([[false, 6]]));
     large
 }
@@ -350,7 +350,7 @@ fn an_eligible_replica_outside_the_isr_replaces_a_leader_with_a_corrupt_uncommit
     cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
     cluster.wait_isr(TOPIC, 0, &[2, 3]);
     cluster.produce(TOPIC, 0, &numbered(3, 3));
-    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(6), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(6));
 }
 
 #[test]
@@ -362,5 +362,5 @@ fn a_new_replica_gets_a_committed_batch_that_is_corrupt_on_the_leader_from_its_s
     let topic = ReassignableTopic::default().with_name(requests::topic(TOPIC)).with_partitions(vec![partition]);
     cluster.ask(1, 0, &AlterPartitionReassignmentsRequest::default().with_topics(vec![topic])).unwrap();
     cluster.wait_isr(TOPIC, 0, &[1, 2, 3]);
-    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(3), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all(TOPIC, 0)), expected(3));
 }

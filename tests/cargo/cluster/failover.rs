@@ -142,7 +142,7 @@ fn assert_two_of_three_serve(min_isr: i32) {
     for index in 0..3 {
         cluster.wait_isr("orders", index, &[1, 2]);
         cluster.produce("orders", index, &producer.batch(10, 10));
-        assert_eq!(texts(&cluster.read_all("orders", index)), expected(20), "[DATA_LOSS]");
+        assert_eq!(texts(&cluster.read_all("orders", index)), expected(20));
     }
 }
 

@@ -133,7 +133,7 @@ fn founders_that_have_partitions_but_no_metadata_form_no_new_quorum() {
     for id in [1, 2, 3] {
         cluster.wait_for("the founder to log why it waits", |cluster| {
             let log = cluster.said(id);
-            assert!(!log.contains("ready: "), "[DATA_LOSS] node {id} serves an empty cluster");
+            assert!(!log.contains("ready: "), "node {id} serves an empty cluster");
             log.contains(&format!("node {holder} has partitions in its log directories")).then_some(())
         });
     }

@@ -69,7 +69,7 @@ fn assert_nothing_is_lost(cluster: &Cluster, change: impl FnOnce() + Send) {
     cluster.wait_leader(TOPIC, 0, |leader| leader == 3);
     let served = texts(&cluster.read_all(TOPIC, 0));
     // The record that waited may have been replicated.
-    assert_eq!(served[..count.min(served.len())], expected(count), "[DATA_LOSS]");
+    assert_eq!(served[..count.min(served.len())], expected(count));
 }
 
 fn reassign(cluster: &Cluster, replicas: &[i32]) {
@@ -168,7 +168,7 @@ fn leader_accepts_acks_1_until_it_can_name_its_successor() {
     cluster.wait_leader("healthy", 0, |leader| leader == 1);
     // With acks=all, so that the high watermark is above all earlier records.
     cluster.produce("healthy", 0, &numbered(count + 1, 1));
-    assert_eq!(texts(&cluster.read_all("healthy", 0))[..count], expected(count), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("healthy", 0))[..count], expected(count));
 }
 
 #[test]

@@ -90,14 +90,14 @@ fn assert_nothing_is_lost(mut cluster: Cluster) {
         let is_alone = |ids: Vec<i32>| ids.contains(&3) && !ids.contains(&2);
         is_alone(cluster.metadata_of(1, None)?.brokers.iter().map(|broker| broker.node_id.0).collect()).then_some(())
     });
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] a suspect replica leads");
+    assert_eq!(leader(&cluster), Some(-1), "a suspect replica leads");
     let described = cluster.client(1).call(0, &DescribeTopicPartitionsRequest::default());
     let partition = &described.topics[0].partitions[0];
     let mut eligible = partition.isr_nodes.iter().chain(partition.eligible_leader_replicas.iter().flatten());
-    assert!(eligible.all(|id| id.0 != 3), "[DATA_LOSS] a suspect replica is still eligible");
+    assert!(eligible.all(|id| id.0 != 3), "a suspect replica is still eligible");
     cluster.start_node(2);
     cluster.wait_isr("orders", 0, &[2, 3]);
-    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT));
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn replica_that_was_never_flushed_is_recreated_whole_from_the_journal() {
     fs::remove_dir_all(cluster.data_dir(3).join("orders-0")).unwrap();
     [3, 2].into_iter().for_each(|id| cluster.start_node(id));
     cluster.wait_isr("orders", 0, &[2, 3]);
-    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT));
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn assert_snapshot_loses_nothing(change: fn(&Path)) {
     let cluster = cluster_on_a_snapshot(|intact, _| change(intact));
     snapshots::elect_longer_log(&cluster);
     cluster.wait_isr("orders", 0, &[2, 3]);
-    assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat(), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 0)), [expected(COUNT), expected(COUNT)].concat());
 }
 
 /// Gives the snapshot the last write time of the disk, as if both were from the same second.
@@ -232,7 +232,7 @@ fn replica_on_a_snapshot_yields_to_a_longer_log_that_starts_later() {
     let leader = cluster.leader("orders", 0);
     cluster.wait_for("the high watermark", |cluster| cluster.high_watermark(leader, "orders", 0));
     let kept = [expected(COUNT), expected(COUNT)].concat().split_off(START);
-    assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0), kept, "[DATA_LOSS]");
+    assert_eq!(requests::texts(&mut cluster.client(leader), "orders", 0), kept);
 }
 
 /// A response would let the crashed broker trust its own log.

@@ -28,7 +28,7 @@ fn cluster_whose_first_command_stores_a_scram_user_has_the_defaults_of_a_new_one
     cluster.produce("orders", 0, &numbered(0, 3));
     jackdaw(&cluster, "topic delete orders --yes");
     jackdaw(&cluster, "topic undelete orders");
-    assert_eq!(cluster.read_all("orders", 0).len(), 3, "[DATA_LOSS]");
+    assert_eq!(cluster.read_all("orders", 0).len(), 3);
 
     let status = jackdaw(&cluster, "cluster balancer status");
     assert!(status.lines().any(|line| line.starts_with("mode") && line.contains("heal")), "{status}");

@@ -47,7 +47,7 @@ fn the_leader_does_not_accept_a_batch_whose_predecessor_went_to_another_broker()
         requests::produce_bytes(&mut cluster.client(node), "ordered", 0, producer.batch(from, 1).bytes()).error_code
     };
     assert_ne!(send(crate::another(&cluster, leader), 0), 0);
-    assert_eq!(send(leader, 1), NOT_ENOUGH_REPLICAS, "[DATA_LOSS] the first batch was overtaken");
+    assert_eq!(send(leader, 1), NOT_ENOUGH_REPLICAS, "the first batch was overtaken");
     assert_eq!([send(leader, 0), send(leader, 1)], [0, 0]);
 }
 
@@ -194,5 +194,5 @@ fn heavy_topic_moves_to_its_own_connections_without_a_gap_or_a_change_of_the_isr
     (0..10).for_each(|number| _ = cluster.produce("heavy", 0, &producer.batch(1 + number * 10_000, 10_000)));
     assert!(metric(sessions) >= before + 2.0, "each follower has a second session");
     assert_eq!(metric("kafka_server_replicamanager_isrshrinks_total"), 0.0);
-    assert_eq!(texts(&cluster.read_all("heavy", 0)), expected(100_001), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("heavy", 0)), expected(100_001));
 }

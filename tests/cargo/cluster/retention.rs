@@ -1,7 +1,7 @@
 //! Retention on several replicas: the leader decides, unless the other brokers would keep the records.
 
 use jackdaw_test_support::batch::{Batch, now_ms};
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, Medium, requests, segments};
+use jackdaw_test_support::{Cluster, ClusterOptions, Medium, requests, segments};
 
 use crate::{expected, numbered, texts};
 
@@ -48,7 +48,7 @@ fn a_leader_keeps_the_records_that_only_its_own_default_would_delete() {
     cluster.create_topic_on("led", &[3, 1, 2], &[ON_ALL]);
     cluster.produce("led", 0, &numbered(0, 100));
     wait_for_log(&cluster, 3, "retention is suspended, because the defaults of at least half of the other brokers");
-    assert_eq!(texts(&cluster.read_all("led", 0)), expected(100), "{DATA_LOSS}");
+    assert_eq!(texts(&cluster.read_all("led", 0)), expected(100));
 
     cluster.jackdaw(&["config", "set", "--all-brokers", "log.retention.ms=1", "--yes"]);
     wait_until_empty(&cluster, "led");
@@ -84,7 +84,7 @@ fn a_leader_whose_clock_is_a_month_ahead_deletes_only_what_has_really_expired() 
         cluster.produce("sized", 0, &Batch::of(["x".repeat(200)]));
     }
     wait_log_start(&cluster, "sized", 1);
-    assert_eq!(texts(&cluster.read_all("week", 0)), expected(100), "{DATA_LOSS}");
+    assert_eq!(texts(&cluster.read_all("week", 0)), expected(100));
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn a_new_replica_takes_the_arrival_times_of_its_leader() {
     requests::alter_topic(&mut cluster.client(2), "copied", &[("retention.ms", &(24 * HOUR_MS).to_string())]);
     // The round that deletes the old segment would delete the backfilled one too.
     wait_for_log(&cluster, 2, "retention deleted segments");
-    assert_eq!(log_start(&cluster, "copied"), 1, "{DATA_LOSS}");
+    assert_eq!(log_start(&cluster, "copied"), 1);
 }
 
 #[test]
@@ -117,14 +117,14 @@ fn only_the_leader_sets_records_aside_and_delete_records_erases_them_under_its_s
     requests::alter_topic(&mut cluster.client(1), "mistyped", &[("retention.ms", "7")]);
     wait_until_empty(&cluster, "mistyped");
     let set_aside = |cluster: &Cluster, id| segments::discarded_offsets(cluster.data_dir(id), "mistyped");
-    assert_eq!([1, 2, 3].map(|id| set_aside(&cluster, id).len()), [10, 0, 0], "{DATA_LOSS}");
+    assert_eq!([1, 2, 3].map(|id| set_aside(&cluster, id).len()), [10, 0, 0]);
 
     cluster.restart(1);
     let successor = cluster.wait_leader("mistyped", 0, |leader| leader != 1);
     cluster.wait_isr("mistyped", 0, &[1, 2, 3]);
     cluster.produce("mistyped", 0, &numbered(10, 10));
     wait_log_start(&cluster, "mistyped", 20);
-    assert_eq!(set_aside(&cluster, successor), Vec::from_iter(10..20), "{DATA_LOSS}");
+    assert_eq!(set_aside(&cluster, successor), Vec::from_iter(10..20));
 
     requests::delete_records(&mut cluster.client(successor), "mistyped", 0, 20);
     cluster.wait_for("the erasure", |cluster| {

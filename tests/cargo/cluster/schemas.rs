@@ -50,7 +50,7 @@ fn concurrent_writers_get_distinct_ids_through_a_failover() {
             let body = json!({ "schema": avro(&name) }).to_string();
             let Ok(response) = registry.try_call(&format!("POST /subjects/{name}/versions"), &body) else { return };
             if let Some(id) = response.ok().and_then(|it| it["id"].as_i64()) {
-                assert_eq!(assigned.lock().unwrap().insert(id, (node, name)), None, "[DATA_LOSS] id {id}");
+                assert_eq!(assigned.lock().unwrap().insert(id, (node, name)), None, "id {id}");
             }
         }
     };
@@ -75,7 +75,7 @@ fn concurrent_writers_get_distinct_ids_through_a_failover() {
     cluster.start_node(leader);
     for registry in (1..=3).map(|node| registry(&cluster, node)) {
         for (id, (_, name)) in assigned.lock().unwrap().iter() {
-            assert_eq!(registry.schema(*id), Ok(avro(name)), "[DATA_LOSS] id {id}");
+            assert_eq!(registry.schema(*id), Ok(avro(name)), "id {id}");
         }
     }
 }
@@ -193,7 +193,7 @@ fn the_ids_of_a_lost_single_replica_are_not_assigned_again() {
     broker.stop();
     std::fs::remove_dir_all(broker.data_dir().join("_schemas-0")).unwrap();
     broker.start_again();
-    assert!(Registry::of(&broker.said()).register("b", &avro("B")).unwrap() > 1_000_000, "[DATA_LOSS]");
+    assert!(Registry::of(&broker.said()).register("b", &avro("B")).unwrap() > 1_000_000);
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn an_id_that_an_unclean_election_has_lost_is_not_assigned_again() {
     cluster.start_node(3);
     cluster.wait_for("the election", |it| it.try_jackdaw(&["topic", "elect", TOPIC, "--unclean", "--yes"]).ok());
     let [first, second] = ["C", "D"].map(|name| registry(&cluster, 3).register(name, &avro(name)).unwrap());
-    assert!(first > 2 && second == first + 1, "[DATA_LOSS] {first} {second}");
+    assert!(first > 2 && second == first + 1, "{first} {second}");
 }
 
 /// karapace PR 375
@@ -229,7 +229,7 @@ fn a_deleted_id_is_not_assigned_again_after_compaction_and_a_crash() {
     });
     broker.kill();
     broker.start_again();
-    assert_eq!(Registry::of(&broker.said()).register("second", &avro("Second")), Ok(2), "[DATA_LOSS]");
+    assert_eq!(Registry::of(&broker.said()).register("second", &avro("Second")), Ok(2));
 }
 
 #[test]

@@ -4,7 +4,7 @@ use jackdaw_test_support::messages::create_topics_request::CreatableReplicaAssig
 use jackdaw_test_support::messages::elect_leaders_request::TopicPartitions;
 use jackdaw_test_support::messages::{CreateTopicsRequest, ElectLeadersRequest, FindCoordinatorRequest};
 use jackdaw_test_support::share_consumer::{self, ACCEPT, REJECT, RELEASE, Range, ShareConsumer};
-use jackdaw_test_support::{Broker, Cluster, ClusterOptions, DATA_LOSS, Options, batch, requests, share_group};
+use jackdaw_test_support::{Broker, Cluster, ClusterOptions, Options, batch, requests, share_group};
 
 use crate::{another, numbered, texts};
 
@@ -92,7 +92,7 @@ fn records_that_reuse_offsets_after_the_first_power_loss_are_delivered() {
     });
     assert_eq!(requests::produce(&mut broker.client(), "jobs", 0, &numbered(6, 5)), 3);
     for group in ["finished", "reset"] {
-        assert_eq!(ShareConsumer::new(broker.client(), group, "jobs").fetch(500), [(3, 7, 1)], "{DATA_LOSS} {group}");
+        assert_eq!(ShareConsumer::new(broker.client(), group, "jobs").fetch(500), [(3, 7, 1)], "{group}");
     }
 }
 
@@ -134,10 +134,10 @@ fn state_of_an_earlier_release_is_rewound_to_the_first_lost_offset() {
     broker.start_again();
     let fetch = |group: &str| ShareConsumer::new(broker.client(), group, "jobs").fetch(500);
     assert_eq!(requests::produce(&mut broker.client(), "jobs", 0, &numbered(6, 2)), 3);
-    assert_eq!(fetch("early"), [(3, 4, 1)], "{DATA_LOSS}");
+    assert_eq!(fetch("early"), [(3, 4, 1)]);
     // Now the log is longer than before the loss.
     requests::produce(&mut broker.client(), "jobs", 0, &numbered(8, 3));
-    assert_eq!(["late", "reset"].map(fetch), [[(3, 7, 1)]; 2], "{DATA_LOSS}");
+    assert_eq!(["late", "reset"].map(fetch), [[(3, 7, 1)]; 2]);
 }
 
 #[test]
@@ -217,10 +217,10 @@ fn records_that_return_with_a_second_unclean_election_are_delivered() {
     elect_unclean(&cluster, coordinator, a);
     for group in ["g", local, remote, "loaded"] {
         let mut consumer = ShareConsumer::new(cluster.client(a), group, "jobs");
-        assert_eq!(wait_for_records(&cluster, &mut consumer), [(3, 7, 1)], "{DATA_LOSS} {group}");
+        assert_eq!(wait_for_records(&cluster, &mut consumer), [(3, 7, 1)], "{group}");
     }
     let mut consumer = ShareConsumer::new(cluster.client(a), "unloaded", "jobs");
-    assert_eq!(wait_for_records(&cluster, &mut consumer), [(0, 7, 1)], "{DATA_LOSS}");
+    assert_eq!(wait_for_records(&cluster, &mut consumer), [(0, 7, 1)]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::requests::{list_offsets_request, text};
 use jackdaw_test_support::share_group::{alter_offsets, assigned, heartbeat};
 use jackdaw_test_support::wire::Request;
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, broker, commands};
+use jackdaw_test_support::{Cluster, ClusterOptions, broker, commands};
 
 const GROUP: &str = "workers";
 const TOPIC: &str = "jobs";
@@ -82,7 +82,7 @@ fn a_share_group_keeps_its_members_and_its_state_through_failovers() {
         let request = heartbeat(GROUP, "a", joined.member_epoch, &[TOPIC]);
         let response = call(&cluster, 1, &request, |response| !(14..=16).contains(&response.error_code));
         assert_eq!((response.error_code, response.member_epoch, assigned(&response)), (0, joined.member_epoch, 6));
-        assert_eq!(offsets(&cluster), expected, "{DATA_LOSS}");
+        assert_eq!(offsets(&cluster), expected);
         cluster.start_node(failed);
         for (topic, count) in [("__share_group_state", 3), ("__consumer_offsets", 3), (TOPIC, PARTITIONS)] {
             (0..count).for_each(|partition| cluster.wait_isr(topic, partition, &cluster.ids()));
@@ -131,7 +131,7 @@ fn a_reset_is_lost_only_in_an_unclean_election_that_a_command_has_announced() {
     cluster.start_node(3);
     cluster.wait_leader("witness", 0, |id| id == 3);
     let leader = cluster.wait_for("the metadata", |cluster| cluster.partition(STATE, 0)).leader_id.0;
-    assert_eq!(leader, -1, "{DATA_LOSS} the group was reset to 4, and is at {:?}", offsets(&cluster));
+    assert_eq!(leader, -1, "the group was reset to 4, and is at {:?}", offsets(&cluster));
 
     for flag in ["--dry-run", "--yes"] {
         let mut elect = Command::new(broker::binary());

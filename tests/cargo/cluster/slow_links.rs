@@ -96,6 +96,6 @@ fn degraded_leader_is_replaced_only_when_its_followers_have_its_acks_1_records()
     }
     while_starved(&cluster, 1, || _ = cluster.wait_leader(TOPIC, 0, |leader| leader != 1));
     cluster.produce(TOPIC, 0, &numbered(1, 1));
-    assert!(cluster.read_all(TOPIC, 0).len() >= 4, "[DATA_LOSS]");
+    assert!(cluster.read_all(TOPIC, 0).len() >= 4);
     assert!(cluster.said(1).contains("alone delays commits"));
 }

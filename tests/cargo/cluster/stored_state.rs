@@ -45,7 +45,7 @@ fn check(dir: &Path) {
         Options::new().set(LISTENER.0, LISTENER.1).set("offsets.topic.replication.factor", 1).data_dir(dir).start();
     broker.wait_for("the move", || has_own_move(&broker.address().to_string()));
     let registry = Registry::of(&broker.said());
-    assert_eq!([registry.schema(1), registry.schema(2)], [Ok(avro("Live")), Err(40403)], "[DATA_LOSS]");
+    assert_eq!([registry.schema(1), registry.schema(2)], [Ok(avro("Live")), Err(40403)]);
     assert_eq!(registry.register("new", &avro("New")), Ok(3));
 }
 

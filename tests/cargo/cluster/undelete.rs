@@ -52,7 +52,7 @@ fn wait_entries(cluster: &Cluster, node: i32, count: usize) {
 /// Every node has the same segment, and none has raised an alarm.
 fn assert_replicated(cluster: &Cluster, name: &str, records: usize) {
     (0..2).for_each(|index| cluster.wait_isr(name, index, &cluster.ids()));
-    assert_eq!(texts(&cluster.read_all(name, 0)), expected(records), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all(name, 0)), expected(records));
     // The dump's table includes the records that only the journal has, but its heading has the size of the file.
     let segment = |node| {
         let mut dump = Command::new(broker::binary());
@@ -60,7 +60,7 @@ fn assert_replicated(cluster: &Cluster, name: &str, records: usize) {
         commands::run(&mut dump, "").expect(0).out.split_once("POSITION").unwrap().1.to_owned()
     };
     for node in cluster.ids() {
-        assert_eq!(segment(node), segment(1), "[DATA_LOSS] on node {node}");
+        assert_eq!(segment(node), segment(1), "on node {node}");
         assert!(!cluster.data_dir(node).join("possible-loss.json").exists());
     }
 }

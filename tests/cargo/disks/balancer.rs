@@ -26,7 +26,7 @@ fn log_leaves_a_disk_above_the_threshold_and_new_logs_avoid_it() {
         assert!(began.elapsed() < Duration::from_secs(60), "the log has not moved");
         std::thread::sleep(Duration::from_millis(50));
     }
-    assert_eq!(requests::read_all(&mut client, "orders", 0).len(), 1, "[DATA_LOSS]");
+    assert_eq!(requests::read_all(&mut client, "orders", 0).len(), 1);
     requests::create_topic_with(&mut client, "later", 1, &[]);
     assert_eq!(place(&mut client, "later", 0), "large");
 }

@@ -130,7 +130,7 @@ fn flush_fails_after_a_failed_writeback(hides_errors: bool) {
     append(&log);
     let (_, flushed) = dir.flush_in_groups(std::slice::from_ref(&log)).remove(0);
     assert_eq!(*disk.errors.lock().unwrap(), [EIO]);
-    assert!(flushed.is_err() && log.flush().is_err(), "[DATA_LOSS] a flush succeeds after a failed writeback");
+    assert!(flushed.is_err() && log.flush().is_err(), "a flush succeeds after a failed writeback");
     assert_eq!((log.durable_offset(), dir.is_online()), (1, false));
 }
 

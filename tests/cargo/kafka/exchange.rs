@@ -6,7 +6,6 @@ use std::process::Command;
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
-use jackdaw_test_support::DATA_LOSS;
 use jackdaw_test_support::batch::at;
 use jackdaw_test_support::kafka::{CURRENT, Kafka, OLD, dump, dump_with_gaps, files};
 use jackdaw_test_support::messages::describe_configs_request::DescribeConfigsResource;
@@ -80,7 +79,7 @@ fn assert_views(kafka: &BTreeMap<&'static str, View>, ours: &BTreeMap<&'static s
         assert!(!view.bytes.is_empty(), "{name} is empty");
         assert_same(name, &view.left, &ours[name].left, with_epochs);
         let expected = if with_epochs { ours[name].bytes.clone() } else { in_epoch_0(&ours[name].bytes) };
-        assert!(view.bytes == expected, "{DATA_LOSS} the bytes of the batches of {name} differ");
+        assert!(view.bytes == expected, "the bytes of the batches of {name} differ");
     }
 }
 
@@ -104,11 +103,7 @@ fn assert_folders(these: &Path, those: &Path, names: &[&'static str], copied: fn
         assert_eq!(logs.len(), copies.len(), "segments of {folder_name}: {logs:?} and {copies:?}");
         for (log, copy) in logs.iter().zip(&copies) {
             assert_eq!(log.file_name(), copy.file_name());
-            assert!(
-                copied(&std::fs::read(log).unwrap()) == std::fs::read(copy).unwrap(),
-                "{DATA_LOSS} {} differs",
-                copy.display()
-            );
+            assert!(copied(&std::fs::read(log).unwrap()) == std::fs::read(copy).unwrap(), "{} differs", copy.display());
         }
     }
 }

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use bytes::Bytes;
 use jackdaw_protocol::records::{BatchBuilder, Codec};
-use jackdaw_test_support::DATA_LOSS;
 use jackdaw_test_support::kafka::{dump, files};
 
 use crate::both::{Both, Side, THEN, encoded, our_options};
@@ -43,8 +42,7 @@ pub(crate) fn assert_sealed_alike(both: &Both, extensions: &[&str]) -> BTreeMap<
     let names = |these: &BTreeMap<String, Vec<u8>>| these.keys().cloned().collect::<Vec<_>>();
     assert_eq!(names(&kafka), names(&ours), "names of Apache Kafka's files and of ours");
     for (name, bytes) in &kafka {
-        let code = if name.ends_with(".log") { DATA_LOSS } else { "" };
-        assert!(bytes == &ours[name], "{code} {name} of Apache Kafka and of ours:\n{bytes:?}\n{:?}", ours[name]);
+        assert!(bytes == &ours[name], "{name} of Apache Kafka and of ours:\n{bytes:?}\n{:?}", ours[name]);
     }
     kafka
 }

@@ -462,7 +462,7 @@ fn records_that_become_unreadable_while_they_are_encrypted_are_not_sent() {
     std::fs::File::options().write(true).open(segment).unwrap().set_len(4096).unwrap();
     let sent = client.send(11, &requests::fetch_request("t", 0, 0, 5000, 1));
     let records = client.try_recv::<FetchRequest>(11, sent).map(|response| requests::fetched(&response));
-    assert!(records.unwrap_or_default().is_empty(), "[DATA_LOSS] zeros were served as records");
+    assert!(records.unwrap_or_default().is_empty(), "zeros were served as records");
     broker.wait_for_log("taking the log directory offline");
 }
 

@@ -141,10 +141,7 @@ impl Run {
                 "a user's reassignment is changed"
             );
             assert_eq!(state.isr, *old.isr);
-            assert!(
-                old.elr().iter().all(|it| state.replicas.contains(it)),
-                "[DATA_LOSS] an eligible replica is removed"
-            );
+            assert!(old.elr().iter().all(|it| state.replicas.contains(it)), "an eligible replica is removed");
             assert!(state.removing.is_empty() || old.leader >= 0, "a partition without a leader moves");
         }
         let now = self.cluster.now;

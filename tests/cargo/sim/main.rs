@@ -84,7 +84,7 @@ fn nothing_acknowledged_is_lost_when_brokers_lose_single_logs() {
     for seed in jackdaw_test_seeds::seeds(seeds.div_ceil(4)).chain([DIVERGES_BELOW_THE_LOG_START]) {
         let mut world = World::new(seed, Mistake::None);
         world.loses_logs = true;
-        world.run().unwrap_or_else(|broken| panic!("[DATA_LOSS] seed {seed} with lost logs: {broken}"));
+        world.run().unwrap_or_else(|broken| panic!("seed {seed} with lost logs: {broken}"));
     }
 }
 
@@ -95,7 +95,7 @@ fn nothing_acknowledged_is_lost_when_removed_replicas_stay_eligible() {
         let mut world = World::new(seed, Mistake::None);
         world.loses_logs = seed % 3 == 0;
         world.require_confirmations();
-        world.run().unwrap_or_else(|broken| panic!("[DATA_LOSS] seed {seed} with confirmations: {broken}"));
+        world.run().unwrap_or_else(|broken| panic!("seed {seed} with confirmations: {broken}"));
     }
 }
 

@@ -94,7 +94,7 @@ fn power_cut_during_a_group_loses_no_durable_record() {
             let found = open(left.path(), &tiny()).logs();
             for log in logs.iter().filter(|log| log.durable_offset() > 0) {
                 let end = found.iter().find(|it| it.partition() == log.partition()).map(|it| it.log_end_offset());
-                assert_eq!(end, Some(log.durable_offset()), "[DATA_LOSS] after {operations} operations");
+                assert_eq!(end, Some(log.durable_offset()), "after {operations} operations");
             }
         }
         if is_done {

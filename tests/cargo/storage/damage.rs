@@ -337,7 +337,7 @@ fn a_follower_copies_up_to_a_corrupt_base_offset_and_its_leader_finds_that_batch
         let file = File::options().write(true).open(&data_files(&partition_path(temp.path()))[0]).unwrap();
         file.write_all_at(&i64::to_be_bytes(corrupt + shift), corrupt as u64 * size as u64).unwrap();
         for max_bytes in (1..=8).map(|batches| batches * size) {
-            let case = format!("[DATA_LOSS] offset {corrupt} shifted by {shift}, in reads of {max_bytes} bytes");
+            let case = format!("offset {corrupt} shifted by {shift}, in reads of {max_bytes} bytes");
             let mut end = 0;
             while let Ok(slice) = log.read(end, max_bytes, true, 8) {
                 let batches: Vec<_> = Batch::split_all(slice.bytes).map(Result::unwrap).collect();

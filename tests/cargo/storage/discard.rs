@@ -84,7 +84,7 @@ fn truncation_copies_the_tail_and_renames_whole_segments() {
     let before = inodes(log.path());
     log.truncate(7).unwrap();
     let kept = only_entry(&dir);
-    assert_eq!(in_files(&dir, &kept), expected(7..20), "[DATA_LOSS]");
+    assert_eq!(in_files(&dir, &kept), expected(7..20));
     assert_eq!(inodes(&temp.path().join(&*kept.name))[1..], before[2..]);
     let entry = &kept.entry;
     assert_eq!((entry.first_offset, entry.kept_from, entry.end_offset), (7, 7, 20));
@@ -105,7 +105,7 @@ fn segments_are_copied_on_a_file_system_without_hard_links() {
     let temp = fast_temp();
     let dir = open_with(temp.path(), &tiny(), |options| options.faults = Some(Arc::new(NoLinks)));
     filled(&dir, 0, 0).truncate(0).unwrap();
-    assert_eq!(all_kept(&dir), expected(0..20), "[DATA_LOSS]");
+    assert_eq!(all_kept(&dir), expected(0..20));
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn only_a_loss_below_the_high_watermark_is_an_incident() {
         discard(&dir, &filled(&dir, 0, 10));
         let found = dir.discarded().first().map(|kept| (kept.entry.kept_from, kept.entry.severity));
         assert_eq!(found, outcome, "case {case}");
-        assert_eq!(all_kept(&dir), expected(outcome.map_or(20, |(from, _)| from)..20), "[DATA_LOSS] case {case}");
+        assert_eq!(all_kept(&dir), expected(outcome.map_or(20, |(from, _)| from)..20), "case {case}");
         assert_eq!(dir.discard_incidents(), u64::from(matches!(outcome, Some((_, Severity::Incident)))), "case {case}");
     }
 }
@@ -141,7 +141,7 @@ fn a_restart_keeps_the_log_if_size_based_retention_may_have_deleted_other_record
     let log = filled(&dir, 0, 20);
     log.update_config(jackdaw_storage::LogConfig { retention_bytes: 1 << 20, ..tiny() });
     log.restart(50, 50).unwrap();
-    assert_eq!(all_kept(&dir), expected(0..20), "[DATA_LOSS]");
+    assert_eq!(all_kept(&dir), expected(0..20));
     let kept = only_entry(&dir);
     assert_eq!((kept.entry.reason, kept.entry.severity), (Reason::Retention, Severity::Unconfirmed));
 }
@@ -160,7 +160,7 @@ fn a_removed_replica_keeps_the_records_that_only_the_journal_had_synced() {
     assert!(log.flushed_offset() < log.durable_offset());
     dir.discard(&[log], Reason::Reassigned).unwrap();
     disk.materialize(after.path(), &mut StdRng::seed_from_u64(1));
-    assert_eq!(all_kept(&open(after.path(), &tiny())), expected(0..4), "[DATA_LOSS]");
+    assert_eq!(all_kept(&open(after.path(), &tiny())), expected(0..4));
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn after_a_power_failure_at_any_step_each_record_is_in_the_log_or_set_aside() {
                 let dir = open(after.path(), &tiny());
                 let mut found = all_kept(&dir);
                 found.extend(dir.logs().iter().flat_map(|log| read_all(log)));
-                assert_eq!(found, expected(0..20), "[DATA_LOSS] case {case}, after {operations} operations");
+                assert_eq!(found, expected(0..20), "case {case}, after {operations} operations");
             }
             if is_done {
                 break;
@@ -209,7 +209,7 @@ fn recovery_keeps_what_follows_a_corrupt_batch() {
     std::fs::write(second, bytes).unwrap();
     let dir = open(temp.path(), &tiny());
     assert_eq!(only_log(&dir).log_end_offset(), 7);
-    assert_eq!(all_kept(&dir), expected(8..20), "[DATA_LOSS]");
+    assert_eq!(all_kept(&dir), expected(8..20));
     let describe = |kept: &Arc<Kept>| (kept.entry.first_offset, kept.entry.end_offset, kept.entry.severity);
     let mut entries: Vec<_> = dir.discarded().iter().map(describe).collect();
     entries.sort_unstable();
@@ -257,7 +257,7 @@ fn a_full_disk_evicts_ordinary_entries_then_unconfirmed_ones_and_never_an_incide
     assert!(append(&live, &batch(&["rejected"])).is_err() && !dir.probe_space());
     dir.expire_discarded(NOW).unwrap();
     let kept: Vec<_> = dir.discarded().iter().map(|kept| (kept.entry.partition, in_files(&dir, kept))).collect();
-    assert_eq!(kept, [(2, expected(0..20)), (3, expected(0..20))], "[DATA_LOSS]");
+    assert_eq!(kept, [(2, expected(0..20)), (3, expected(0..20))]);
 }
 
 #[test]
@@ -273,7 +273,7 @@ fn a_large_entry_is_evicted_before_an_older_small_one_of_its_severity() {
     let dir = open(temp.path(), &tiny());
     dir.set_discard_limits(Limits { retention_ms: i64::MAX, disk_percent: 1, includes_deleted_topics: false });
     dir.expire_discarded(NOW).unwrap();
-    assert_eq!(dir.discarded().iter().map(|kept| kept.entry.kept_from).collect::<Vec<_>>(), [19, 5], "[DATA_LOSS]");
+    assert_eq!(dir.discarded().iter().map(|kept| kept.entry.kept_from).collect::<Vec<_>>(), [19, 5]);
 }
 
 #[test]
@@ -286,11 +286,11 @@ fn committed_records_are_truncated_only_when_the_disk_has_space_to_keep_them() {
         disk.set_room(Some(0));
         assert!(log.truncate(offset).unwrap_err().is_full_disk());
         assert!(!log.truncate_in_place(offset, false, Reason::Diverged).unwrap());
-        assert_eq!(BTreeMap::from_iter(read_all(&log)), expected(0..20), "[DATA_LOSS]");
+        assert_eq!(BTreeMap::from_iter(read_all(&log)), expected(0..20));
         disk.set_room(None);
         assert!(dir.probe_space());
         log.truncate(offset).unwrap();
-        assert_eq!(all_kept(&dir), expected(offset..20), "[DATA_LOSS]");
+        assert_eq!(all_kept(&dir), expected(offset..20));
     }
 }
 
@@ -351,7 +351,7 @@ fn entries_expire_or_are_evicted_but_strays_stay() {
         dir.set_discard_limits(limits);
         dir.expire_discarded(dir.discarded()[0].entry.time_ms + age_ms).unwrap();
         assert_eq!((dir.discarded().len(), directories(temp.path())), (left, left), "{limits:?} after {age_ms} ms");
-        assert_eq!(in_files(&dir, dir.discarded().last().unwrap()), expected(0..20), "[DATA_LOSS]");
+        assert_eq!(in_files(&dir, dir.discarded().last().unwrap()), expected(0..20));
     }
 }
 

@@ -265,9 +265,9 @@ fn first_records_of_a_hundred_new_logs_take_one_sync_and_outlast_a_power_cut() {
     assert!(logs.iter().all(|log| (log.flushed_offset(), log.durable_offset()) == (0, 1)));
     machine.after_cuts(|left| {
         let dir = open(left, &machine.config);
-        assert_eq!(dir.logs().len(), 100, "[DATA_LOSS]");
+        assert_eq!(dir.logs().len(), 100);
         for log in dir.logs() {
-            assert_eq!((values(&log), log.topic_id()), (vec!["first".to_owned()], Uuid::from_u128(7)), "[DATA_LOSS]");
+            assert_eq!((values(&log), log.topic_id()), (vec!["first".to_owned()], Uuid::from_u128(7)));
             assert!(!dir.is_suspect(TOPIC, log.partition()) && dir.may_have_synced(TOPIC, log.partition()));
         }
     });
@@ -297,11 +297,7 @@ fn power_cut_while_replay_recreates_a_log_loses_no_record() {
             let left = fast_temp();
             disk.materialize(left.path(), &mut StdRng::seed_from_u64(seed));
             let log = only_log(&open(left.path(), &machine.config));
-            assert_eq!(
-                (log.log_end_offset(), log.topic_id()),
-                (1, Uuid::from_u128(7)),
-                "[DATA_LOSS] after {operations}"
-            );
+            assert_eq!((log.log_end_offset(), log.topic_id()), (1, Uuid::from_u128(7)), "after {operations}");
         }
         if !disk.is_off() {
             break;

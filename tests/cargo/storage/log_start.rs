@@ -214,7 +214,7 @@ fn new_replica_keeps_its_start_and_synced_records_without_a_checkpoint() {
                 Some((100, 101)) => {}
                 Some((100, 100)) if !is_synced => {}
                 None | Some((0, 0)) if !has_started => {}
-                found => panic!("[DATA_LOSS] {found:?} after {operations} operations"),
+                found => panic!("{found:?} after {operations} operations"),
             }
         }
         if is_synced && !is_checkpointed {

@@ -55,11 +55,11 @@ fn lost_segment_quarantines_the_log_until_it_is_restored() {
             let (temp, files) = stopped(is_clean, step);
             let (copy, from, to) = (bytes_of(&files[at]), base(&files[at]), base(&files[at + 1]));
             lose(&files[at]);
-            assert_eq!(holes(temp.path()), [(from, to)], "[DATA_LOSS]");
+            assert_eq!(holes(temp.path()), [(from, to)]);
             let dir = open(temp.path(), &tiny());
             let log = only_log(&dir);
-            assert_eq!(log.log_start_offset(), base(&files[0]), "[DATA_LOSS] followers would adopt it");
-            assert!(log.read(from, 100, true, i64::MAX).is_err(), "[DATA_LOSS] a consumer skips the gap");
+            assert_eq!(log.log_start_offset(), base(&files[0]), "followers would adopt it");
+            assert!(log.read(from, 100, true, i64::MAX).is_err(), "a consumer skips the gap");
             assert_eq!(log.read(to, 100, true, i64::MAX).unwrap().first_offset, to);
             dir.close().unwrap();
             drop(dir);
@@ -80,7 +80,7 @@ fn the_index_of_a_clean_shutdown_does_not_hide_a_shortened_segment() {
     drop(dir);
     let files = data_files(&partition_path(temp.path()));
     fs::write(&files[1], b"").unwrap();
-    assert_eq!(holes(temp.path()), [(base(&files[1]), base(&files[2]))], "[DATA_LOSS]");
+    assert_eq!(holes(temp.path()), [(base(&files[1]), base(&files[2]))]);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn startup_replaces_a_missing_or_corrupt_list() {
         fs::remove_file(&files[0]).unwrap();
         assert_eq!(holes(temp.path()), []);
         fs::remove_file(&files[1]).unwrap();
-        assert_eq!(holes(temp.path()), [(base(&files[1]), base(&files[2]))], "[DATA_LOSS]");
+        assert_eq!(holes(temp.path()), [(base(&files[1]), base(&files[2]))]);
     }
 }
 
@@ -145,7 +145,7 @@ fn segment_is_listed_before_its_first_flush() {
     drop(dir);
     let files = data_files(&partition_path(temp.path()));
     fs::remove_file(&files[0]).unwrap();
-    assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
+    assert_eq!(holes(temp.path()), [(0, base(&files[1]))]);
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn lost_first_segment_is_noticed_after_a_deletion_on_a_full_disk() {
     only_log(&dir).delete_records_before(base(&files[2])).unwrap();
     drop(dir);
     fs::remove_file(&files[2]).unwrap();
-    assert_eq!(holes(temp.path()), [(base(&files[2]), base(&files[3]))], "[DATA_LOSS]");
+    assert_eq!(holes(temp.path()), [(base(&files[2]), base(&files[3]))]);
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn lost_first_segment_is_noticed_after_a_crash_has_emptied_or_removed_the_list()
         change(&partition_path(temp.path()).join(LIST));
         fs::remove_file(&files[0]).unwrap();
         for _startup in 0..2 {
-            assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
+            assert_eq!(holes(temp.path()), [(0, base(&files[1]))]);
         }
     }
 }
@@ -185,7 +185,7 @@ fn lost_first_segment_is_noticed_after_the_clean_shutdown_of_an_earlier_release(
     [LIST, START_MARKER].iter().for_each(|name| fs::remove_file(partition.join(name)).unwrap());
     fs::remove_file(&files[0]).unwrap();
     for _startup in 0..2 {
-        assert_eq!(holes(temp.path()), [(0, base(&files[1]))], "[DATA_LOSS]");
+        assert_eq!(holes(temp.path()), [(0, base(&files[1]))]);
     }
 }
 
@@ -203,7 +203,7 @@ fn crash_of_an_earlier_release_quarantines_only_what_it_has_not_deleted() {
         files[deleted..][..lost].iter().for_each(|file| fs::remove_file(file).unwrap());
         let expected = Vec::from_iter((lost > 0).then(|| (base(&files[deleted]), base(&files[deleted + lost]))));
         for _startup in 0..2 {
-            assert_eq!(holes(temp.path()), expected, "[DATA_LOSS] {deleted} deleted, {lost} lost");
+            assert_eq!(holes(temp.path()), expected, "{deleted} deleted, {lost} lost");
         }
     }
 }

@@ -36,7 +36,7 @@ fn first_segment(path: &Path) -> std::path::PathBuf {
 fn assert_read_error(dir: &LogDir, log: &Log, offset: i64, file: &Path) {
     match log.read(offset, 1000, true, 100) {
         Err(ReadError::Storage(StorageError::Io { path, .. })) => assert_eq!(&*path, file),
-        other => panic!("[DATA_LOSS] not a read error: {other:?}"),
+        other => panic!("not a read error: {other:?}"),
     }
     assert!(!dir.is_online());
 }
@@ -80,11 +80,11 @@ fn records_that_become_unreadable_after_their_read_are_neither_copied_nor_writte
     let (dir, log) = filled(temp.path());
     let [records, intact] = [0, 50].map(|offset| log.read(offset, 1 << 20, true, 100).unwrap().bytes);
     truncate(&first_segment(temp.path()), PAGE);
-    assert!(copy_records(&records).is_err(), "[DATA_LOSS] zeros were copied as records");
+    assert!(copy_records(&records).is_err(), "zeros were copied as records");
     assert!(!dir.is_online());
     // All pages of the map are zeros now, including those that the file still has.
     let written = write_records(&[IoSlice::new(&records[..100])], || Poll::Ready(Ok(100)));
-    assert!(matches!(written, Poll::Ready(Err(_))), "[DATA_LOSS] zeros were sent as records");
+    assert!(matches!(written, Poll::Ready(Err(_))), "zeros were sent as records");
     check_records(&intact).unwrap();
 }
 
@@ -105,10 +105,7 @@ fn a_socket_write_in_flight_never_sees_zeros() {
                 }
                 // The handler has begun. A slow machine can only hide a defect here.
                 std::thread::sleep(Duration::from_millis(50));
-                assert!(
-                    !has_copied.load(Ordering::SeqCst) && records[..100] == expected,
-                    "[DATA_LOSS] zeros were sent"
-                );
+                assert!(!has_copied.load(Ordering::SeqCst) && records[..100] == expected, "zeros were sent");
                 Poll::Ready(Ok(100))
             };
             assert!(write_records(&[IoSlice::new(&records[..100])], write).is_ready());

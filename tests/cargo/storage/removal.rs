@@ -67,7 +67,7 @@ fn later_segments_are_not_removed_without_the_earlier_ones() {
         let temp = fast_temp();
         let (_dir, log) = after_a_failure(temp.path(), remove);
         assert!(remove(&log, 20));
-        assert_eq!(bases(temp.path()), [20, 25, 30, 35], "[DATA_LOSS] after a crash, fetches would skip the gap");
+        assert_eq!(bases(temp.path()), [20, 25, 30, 35], "after a crash, fetches would skip the gap");
     }
 }
 

@@ -50,7 +50,7 @@ fn stray_is_taken_back_whole_and_suspect_despite_a_power_failure_at_any_step() {
         disk.materialize(left.path(), &mut StdRng::seed_from_u64(operations));
         let next = open(left.path(), &tiny());
         assert!(!next.logs().is_empty() || (!is_done && take_back(&next)));
-        assert_eq!(values(&only_log(&next)), expected, "[DATA_LOSS] after {operations} operations");
+        assert_eq!(values(&only_log(&next)), expected, "after {operations} operations");
         assert!(next.is_suspect(TOPIC, 0));
         if !disk.is_off() {
             assert_eq!(values(&only_log(&dir)), expected);

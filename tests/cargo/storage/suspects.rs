@@ -123,7 +123,7 @@ fn suspect_logs_are_reported_at_each_startup_until_cleared() {
         lose(temp.path());
         for is_clean in [false, true, false] {
             let dir = open(temp.path(), &tiny());
-            assert_eq!(suspects(&dir), expected, "[DATA_LOSS] {name}");
+            assert_eq!(suspects(&dir), expected, "{name}");
             if is_clean {
                 dir.close().unwrap();
             }
@@ -147,7 +147,7 @@ fn power_failure_during_startup_keeps_a_log_suspect() {
             let left = fast_temp();
             disk.materialize(left.path(), &mut StdRng::seed_from_u64(operations));
             let found = suspects(&open(left.path(), &tiny()));
-            assert!(expected.iter().all(|it| found.contains(it)), "[DATA_LOSS] {name}, after {operations} operations");
+            assert!(expected.iter().all(|it| found.contains(it)), "{name}, after {operations} operations");
             if !disk.is_off() {
                 break;
             }
@@ -235,7 +235,7 @@ fn corrupt_last_batch_makes_a_log_suspect_and_a_torn_one_does_not() {
         drop(dir);
         edit(&data_files(&partition_path(temp.path()))[0], change);
         let dir = open(temp.path(), &config);
-        assert_eq!((only_log(&dir).log_end_offset(), dir.is_suspect(TOPIC, 0)), (0, is_suspect), "[DATA_LOSS] {name}");
+        assert_eq!((only_log(&dir).log_end_offset(), dir.is_suspect(TOPIC, 0)), (0, is_suspect), "{name}");
     }
 }
 
@@ -257,7 +257,7 @@ fn flipped_bit_in_the_last_journal_frame_makes_logs_suspect_and_a_torn_frame_doe
         assert!(dir.journal(&[log]).left.is_empty());
         drop(dir);
         edit(&temp.path().join("journal-a"), change);
-        assert_eq!(open(temp.path(), &config).is_suspect(TOPIC, 0), is_suspect, "[DATA_LOSS] {name}");
+        assert_eq!(open(temp.path(), &config).is_suspect(TOPIC, 0), is_suspect, "{name}");
     }
 }
 
@@ -269,7 +269,7 @@ fn previous_broker_epoch_survives_crashes_until_the_broker_has_registered() {
     dir.close().unwrap();
     drop(dir);
     for _ in 0..3 {
-        assert_eq!(open(temp.path(), &tiny()).previous_broker_epoch(), 7, "[DATA_LOSS]");
+        assert_eq!(open(temp.path(), &tiny()).previous_broker_epoch(), 7);
     }
     open(temp.path(), &tiny()).set_broker_epoch(8);
     assert_eq!(open(temp.path(), &tiny()).previous_broker_epoch(), -1);
@@ -287,7 +287,7 @@ fn previous_broker_epoch_ends_with_a_registration_whose_response_was_never_recei
         dir.set_incarnation(Uuid::from_u128(incarnation), Some(Uuid::from_u128(registered))).unwrap();
         dir.previous_broker_epoch()
     };
-    assert_eq!([start(2, 1), start(3, 1)], [7, 7], "[DATA_LOSS]");
+    assert_eq!([start(2, 1), start(3, 1)], [7, 7]);
     assert_eq!([start(4, 3), start(5, 1)], [-1, -1]);
 }
 

@@ -148,7 +148,7 @@ fn assert_recovers(path: &Path, records: i64) {
     let dir = open(path, &tiny());
     let log = only_log(&dir);
     assert!(log.quarantine().is_none());
-    assert_eq!((log.log_end_offset(), values(&log).len() as i64), (records, records), "[DATA_LOSS]");
+    assert_eq!((log.log_end_offset(), values(&log).len() as i64), (records, records));
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn on_a_full_disk_a_log_that_reaches_its_restart_offset_never_ends_below_it() {
     let temp = fast_temp();
     let (_, _dir, log) = full_log(temp.path());
     log.truncate_in_place(300, true, Reason::Diverged).unwrap();
-    assert_eq!(log.log_end_offset(), 300, "[DATA_LOSS]");
+    assert_eq!(log.log_end_offset(), 300);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn undelete(dir: &LogDir) -> bool {
 
 fn assert_intact(dir: &LogDir, expected: &[String]) {
     let log = only_log(dir);
-    assert_eq!(values(&log), expected, "[DATA_LOSS]");
+    assert_eq!(values(&log), expected);
     assert!(log.quarantine().is_none() && !dir.is_suspect(log.topic(), 0));
     assert_eq!(log.high_watermark(), log.log_end_offset());
     assert_eq!(dir.discarded(), []);
@@ -59,7 +59,7 @@ fn deleted_log_returns_whole_despite_a_power_failure_at_any_step() {
         let left = fast_temp();
         disk.materialize(left.path(), &mut StdRng::seed_from_u64(operations));
         let next = open(left.path(), &tiny());
-        assert!(!next.logs().is_empty() || (!is_done && undelete(&next)), "[DATA_LOSS] after {operations} operations");
+        assert!(!next.logs().is_empty() || (!is_done && undelete(&next)), "after {operations} operations");
         assert_intact(&next, &expected);
         if !disk.is_off() {
             assert_eq!(only_log(&dir).topic(), "renamed");
@@ -88,7 +88,7 @@ fn startup_reads_no_deleted_log_and_an_undeletion_still_finds_it() {
     let options = LogDirOptions { faults: Some(reads.clone()), ..LogDirOptions::new(1) };
     let dir = LogDir::open(temp.path(), options, &|_| tiny(), &|_| {}).unwrap();
     assert_eq!(reads.0.load(Ordering::Relaxed), 0);
-    assert!(undelete(&dir), "[DATA_LOSS]");
+    assert!(undelete(&dir));
     assert_intact(&dir, &expected);
 }
 
@@ -199,7 +199,7 @@ fn logs_that_are_deleted_together_return_whole_despite_a_power_failure() {
         let deleted = next.discarded().into_iter().map(|kept| Undeleted { log_start: 0, kept, topic: TOPIC.into() });
         next.undelete(&Vec::from_iter(deleted), &Arc::new(tiny())).unwrap();
         let found = Vec::from_iter(next.logs().iter().flat_map(|log| values(log)));
-        assert_eq!(found, Vec::from_iter((0..LOGS).map(|it| it.to_string())), "[DATA_LOSS] after {operations}");
+        assert_eq!(found, Vec::from_iter((0..LOGS).map(|it| it.to_string())), "after {operations}");
         if !disk.is_off() {
             return;
         }

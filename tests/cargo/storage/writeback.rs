@@ -198,7 +198,7 @@ fn power_failure_during_the_writeback_loses_no_flushed_record() {
         disk.cut_power_after(rng.random_range(0..30));
         write_back(&dir, &log);
         disk.materialize(after.path(), rng);
-        assert!(only_log(&recover(after.path()).0).log_end_offset() >= log.flushed_offset(), "[DATA_LOSS] {seed}");
+        assert!(only_log(&recover(after.path()).0).log_end_offset() >= log.flushed_offset(), "{seed}");
         shortened += u32::from(assert_same_as_a_full_scan(after.path()) < 6 * MIB);
     }
     assert!(shortened > 0, "no snapshot was used");

@@ -14,7 +14,7 @@ use jackdaw_protocol::messages::{
 use jackdaw_test_support::batch::{Batch, now_ms};
 use jackdaw_test_support::requests::{self, text, topic};
 use jackdaw_test_support::share_group::{alter_offsets, assigned, heartbeat};
-use jackdaw_test_support::{Broker, Client, DATA_LOSS, Options, broker, commands};
+use jackdaw_test_support::{Broker, Client, Options, broker, commands};
 
 const GROUP: &str = "workers";
 const TOPIC: &str = "jobs";
@@ -201,7 +201,7 @@ fn an_added_partition_starts_at_the_beginning_and_a_new_topic_follows_the_reset_
     requests::add_partitions(&mut it.client, TOPIC, 3);
     requests::produce(&mut it.client, TOPIC, 2, &Batch::of(["job"; 7]));
     it.join(3);
-    assert_eq!(it.offsets(None), [(-1, -1), (-1, -1), (0, 7)], "{DATA_LOSS}");
+    assert_eq!(it.offsets(None), [(-1, -1), (-1, -1), (0, 7)]);
 
     requests::create_topic(&mut it.client, "mails", 1);
     requests::produce(&mut it.client, "mails", 0, &Batch::of(["old"]));
@@ -227,7 +227,7 @@ fn a_partition_whose_state_is_missing_starts_at_the_beginning() {
     while it.read(0).is_err() {
         assert!(std::time::Instant::now() < deadline, "the state stays missing");
     }
-    assert_eq!(it.offsets(None), [(0, 10), (-1, -1)], "{DATA_LOSS}");
+    assert_eq!(it.offsets(None), [(0, 10), (-1, -1)]);
 
     it.leave();
     assert_eq!(it.delete_offsets(), 0);

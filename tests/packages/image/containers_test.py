@@ -150,7 +150,7 @@ def test_records_on_a_vendors_volume_outlive_the_container(image):
                 container.wait_for_log(STARTED)
                 container.shell("jackdaw produce orders -b localhost:9092", text="record\n")
                 offsets = container.shell("kafka-get-offsets --bootstrap-server localhost:9092 --topic orders")
-                assert offsets == f"orders:0:{offset}\n", f"[DATA_LOSS] with a volume at {point}: {offsets}"
+                assert offsets == f"orders:0:{offset}\n", f"with a volume at {point}: {offsets}"
                 assert "IS NOT USED" not in container.log()
                 container.stop()
 

@@ -64,7 +64,7 @@ def single_node(image):
         node.stop()
     with compose_up(image, "single.yaml", volumes) as (node,):
         read = node.shell("jackdaw consume orders -b jackdaw:19092 --from-beginning --exit --decode value")
-        assert read == "7\n", f"[DATA_LOSS] a new container on the volume has {read!r}"
+        assert read == "7\n", f"a new container on the volume has {read!r}"
 
 
 def three_nodes(image):
@@ -75,7 +75,7 @@ def three_nodes(image):
         nodes[0].stop()
         on_host(image, "produce orders -b localhost:9093", "2\n")
         read = on_host(image, "consume orders -b localhost:9094 --from-beginning --exit")
-        assert sorted(read.split()) == ["1", "2"], f"[DATA_LOSS] two of three nodes have {read!r}"
+        assert sorted(read.split()) == ["1", "2"], f"two of three nodes have {read!r}"
 
 
 def dev(image):

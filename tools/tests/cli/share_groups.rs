@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Child;
 
-use jackdaw_test_support::{ClusterOptions, DATA_LOSS, Options, transactions};
+use jackdaw_test_support::{ClusterOptions, Options, transactions};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
@@ -30,7 +30,7 @@ fn a_share_group_gets_each_record_once_and_a_limit_costs_the_other_records_no_de
     cli.ok(&["config", "set", EARLIEST, "share.delivery.count.limit=2", "--group", "workers"]);
     for expected in ["1\n2\n", "3\n4\n", "5\n6\n"] {
         let ended = cli.run(&["consume", "queue", "--share-group", "workers", "-n", "2"]).expect(0);
-        assert_eq!((ended.out.as_str(), ended.err.as_str()), (expected, ""), "{DATA_LOSS}");
+        assert_eq!((ended.out.as_str(), ended.err.as_str()), (expected, ""));
     }
     cli.wait_for_lag("workers", 3);
     assert_eq!(cli.ok(&["consume", "queue", "--share-group", "workers", "--exit"]), "7\n8\n9\n");
@@ -46,7 +46,7 @@ fn records_that_could_not_be_written_are_released() {
     let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
     let failed = finish(cli.command(&consume).stdout(full).spawn().unwrap(), "").expect(1);
     assert!(failed.err.contains("standard output"), "{}", failed.err);
-    assert_eq!(cli.ok(&consume), "1\n2\n3\n", "{DATA_LOSS}");
+    assert_eq!(cli.ok(&consume), "1\n2\n3\n");
 }
 
 #[test]

@@ -71,7 +71,7 @@ fn printed_records_are_produced_again_without_any_change() {
         )
     };
     let consumed: Vec<Value> = consumed.lines().map(without_offset).collect();
-    assert_eq!((consumed.len(), &consumed[..3]), (6, &consumed[3..]), "[DATA_LOSS]");
+    assert_eq!((consumed.len(), &consumed[..3]), (6, &consumed[3..]));
 }
 
 #[test]

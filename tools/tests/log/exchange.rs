@@ -12,7 +12,7 @@ use jackdaw_test_support::message_set::{GZIP, LOG_APPEND_TIME, LZ4, Message, SNA
 use jackdaw_test_support::requests::{
     commit, coordinator, create_topic_with, fetch_request, produce, producer_id, read_all, topic_id,
 };
-use jackdaw_test_support::{Broker, Cluster, DATA_LOSS, Options, segments, transactions};
+use jackdaw_test_support::{Broker, Cluster, Options, segments, transactions};
 use tempfile::TempDir;
 
 use crate::log::{Lines as _, broker_with, contents, dump, log, verify};
@@ -659,7 +659,7 @@ fn imported_topics_keep_the_retention_that_they_inherited_in_kafka() {
     let (scratch, source, _) = without_metadata("kept");
     let plan = |more: &[&str]| import(&source, &scratch.path().join("ours"), &[&["--dry-run"], more].concat());
     let configs = |more: &[&str]| plan(more).expect(0).of_type("topic")[0]["configs"].clone();
-    assert_eq!(configs(&[])["retention.ms"], "-1", "{DATA_LOSS} without metadata, the retention is unknown");
+    assert_eq!(configs(&[])["retention.ms"], "-1", "without metadata, the retention is unknown");
 
     add_metadata(&source, "kept", 2);
     assert!(plan(&[]).out.contains("inherit their retention from Kafka's server.properties: kept."));
@@ -669,12 +669,12 @@ fn imported_topics_keep_the_retention_that_they_inherited_in_kafka() {
     assert!(error.contains("may delete records") && error.contains("--yes") && !target.exists(), "{error}");
     let file = scratch.path().join("server.properties");
     std::fs::write(&file, "log.retention.hours=1000\n").unwrap();
-    assert_eq!(configs(&["--source-config", file.to_str().unwrap()])["retention.ms"], "3600000000", "{DATA_LOSS}");
+    assert_eq!(configs(&["--source-config", file.to_str().unwrap()])["retention.ms"], "3600000000");
 
     std::fs::remove_dir_all(source.join("__cluster_metadata-0")).unwrap();
     let default = [&[1, 4, 0, 4][..], &string(""), &string("log.retention.ms"), &string("-1"), &[0]].concat();
     write_metadata(&source, &[topic_records("kept", 0x67, 2, &[1]), vec![default]].concat());
-    assert_eq!(configs(&[])["retention.ms"], "-1", "{DATA_LOSS}");
+    assert_eq!(configs(&[])["retention.ms"], "-1");
     assert!(plan(&["--topic", "kept", "misspelled"]).expect(0).out.contains("--topic misspelled matches no topic"));
 }
 

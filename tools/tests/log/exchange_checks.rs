@@ -1,8 +1,8 @@
 //! The checks of `import` and `export` reject what may lose records, and nothing else.
 
 use jackdaw_protocol::records::{BatchBuilder, Codec};
+use jackdaw_test_support::Cluster;
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::{Cluster, DATA_LOSS};
 use tempfile::TempDir;
 
 use super::exchange::{import, string, topic_records, with_open_transaction, write_metadata};
@@ -58,7 +58,7 @@ fn an_open_transaction_is_aborted_only_if_the_transaction_state_is_complete_and_
     ] {
         let kafka = kafka_with(&[("open-0", 0, with_open_transaction(7)), (partition, 0, state)]);
         let ended = import(kafka.path(), TempDir::new().unwrap().path(), &[]);
-        assert!(ended.err.contains(expected), "{DATA_LOSS} {partition}: {}", ended.err);
+        assert!(ended.err.contains(expected), "{partition}: {}", ended.err);
     }
 }
 
@@ -97,6 +97,6 @@ fn the_replica_with_the_latest_records_is_exported_in_epoch_0() {
         batches.iter().map(|batch| batch["leader_epoch"].as_i64().unwrap()).collect()
     };
     assert!(epochs(cluster.data_dir(2))[1] > 0);
-    assert_eq!(epochs(target.path()), [0, 0], "{DATA_LOSS}");
+    assert_eq!(epochs(target.path()), [0, 0]);
     assert_eq!(std::fs::read_to_string(target.path().join("t-0/leader-epoch-checkpoint")).unwrap(), "0\n1\n0 0\n");
 }

@@ -571,7 +571,7 @@ fn nothing_is_committed_without_an_eligible_replica_until_the_isr_is_confirmed()
         let mut fenced = PartitionImage { partition_epoch: 4, ..image(1, leader_epoch, &[1]) };
         fenced.rare.get_or_insert_default().elr = vec![2, 3];
         update_role(&here.partition, &here.view, &fenced);
-        assert_eq!(here.partition.log().high_watermark(), 0, "[DATA_LOSS]");
+        assert_eq!(here.partition.log().high_watermark(), 0);
         let proposal = here.view.isr_requests_now().remove(0).proposal;
         assert_eq!((proposal.partition_epoch, &proposal.isr[..]), (4, &[(1, 10)][..]));
         here.partition.isr_answered(&proposal, Answer::Committed { isr: vec![1], partition_epoch: 5 });

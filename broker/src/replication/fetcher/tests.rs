@@ -359,7 +359,7 @@ async fn replica_below_the_high_watermark_fetches_during_its_sync_within_a_limit
         hang.reached().await;
         let offsets: Vec<_> = fetcher.session.next_request().partitions.iter().map(|it| it.1.fetch_offset).collect();
         assert_eq!(own.partition.log().durable_offset(), 0);
-        assert_eq!(offsets, Vec::from_iter(is_requested.then_some(1)), "[DATA_LOSS] high watermark {high_watermark}");
+        assert_eq!(offsets, Vec::from_iter(is_requested.then_some(1)), "high watermark {high_watermark}");
     }
 }
 

@@ -188,7 +188,7 @@ fn next_request(topics: &Topics) -> ((Uuid, i32), Copies) {
     let clock = Clock::new();
     let deadline = clock.monotonic() + Duration::from_secs(30);
     while !topics.awaits_copy_ids() {
-        assert!(clock.monotonic() < deadline, "[DATA_LOSS] no request");
+        assert!(clock.monotonic() < deadline, "no request");
         std::thread::sleep(Duration::from_millis(5));
     }
     topics.copy_id_requests()[0]
@@ -209,7 +209,7 @@ fn both_copies_are_recorded_before_one_takes_over_and_afterwards_the_one_in_use(
         let (id, both) = next_request(&topics);
         let running = topics.hosting.moves.state.lock().moves[0].clone();
         topics.hosting.step(&running);
-        assert!(both.next.is_some() && !copy.exists(), "[DATA_LOSS] {both:?}");
+        assert!(both.next.is_some() && !copy.exists(), "{both:?}");
         topics.end_copy_id_requests(vec![(id, both)], true);
         await_end_of_moves(&topics);
         let partition = topics.partition("t", 0).unwrap();

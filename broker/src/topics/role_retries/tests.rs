@@ -76,10 +76,7 @@ async fn a_leader_with_a_hung_append_steps_down_at_once_and_never_acknowledges_i
     test.publish(vec![led_by(1, 3, &[1, 2])]).await;
     assert!(!partition.is_leader());
     hang.resume();
-    assert!(
-        matches!(late.join().unwrap(), Err(AppendError::Fenced { .. })),
-        "[DATA_LOSS] acknowledged by a deposed leader"
-    );
+    assert!(matches!(late.join().unwrap(), Err(AppendError::Fenced { .. })), "acknowledged by a deposed leader");
     until("it leads", || partition.is_leader()).await;
     assert!(matches!(partition.durable(2, 1).await, Err(NotDurable::NotLeader)));
     assert_eq!(append(&partition, batch(&[1]), Origin::Client).unwrap().base_offset, 2);
@@ -175,10 +172,7 @@ async fn a_leader_is_not_suspended_within_its_epoch() {
         hung((&hang, Operation::Write), &partition, |it| MirrorLeader::new(it, 1).append(0, &[batch(&[1])], 1)).await;
     let configs = [("retention.ms".to_owned(), "-1".to_owned())].into();
     test.publish(vec![Record::TopicConfigsChanged { id: ID, configs }]).await;
-    assert!(
-        partition.mirror().is_read_only() && partition.is_leader(),
-        "[DATA_LOSS] it forgot its pending ISR changes"
-    );
+    assert!(partition.mirror().is_read_only() && partition.is_leader(), "it forgot its pending ISR changes");
     hang.resume();
     late.join().unwrap().unwrap();
     until("the mode changes", || !partition.mirror().is_read_only()).await;

@@ -163,7 +163,7 @@ fn compaction_and_backups_change_no_state_and_no_id_names_two_schemas() {
             let _: Result<Value, _> = match random.random_range(0..8) {
                 0..2 => {
                     let id = server.register(&subject, record(&format!("R{number}"), "int")).unwrap();
-                    assert_eq!(*assigned.entry((context, id)).or_insert(number), number, "[DATA_LOSS] seed {seed}");
+                    assert_eq!(*assigned.entry((context, id)).or_insert(number), number, "seed {seed}");
                     continue;
                 }
                 2..4 => server.call(&format!("DELETE /subjects/{subject}?permanent={permanent}")),
@@ -172,7 +172,7 @@ fn compaction_and_backups_change_no_state_and_no_id_names_two_schemas() {
                 _ => {
                     let before = server.registry.to_backup();
                     server.compact(random.random_range(0..=2 * server.log.len()));
-                    assert_eq!(server.registry.to_backup(), before, "[DATA_LOSS] seed {seed}");
+                    assert_eq!(server.registry.to_backup(), before, "seed {seed}");
                     assert_eq!(Registry::from_backup(&before).unwrap().to_backup(), before, "seed {seed}");
                     continue;
                 }

@@ -207,10 +207,10 @@ async fn a_scan_downloads_only_the_pages_that_may_have_new_garbage() {
 
     let view = View { start_offset: 1, ..view };
     let (scan, downloads) = bucket.cold_scan(Some(&scan), view).await;
-    assert_eq!((marked(&scan), downloads), (vec![keys[0].clone()], 2), "[DATA_LOSS]");
+    assert_eq!((marked(&scan), downloads), (vec![keys[0].clone()], 2));
     let orphan = bucket.segment(1, 5, 600);
     let (scan, downloads) = bucket.cold_scan(Some(&scan), view).await;
-    assert_eq!((marked(&scan), downloads), (vec![keys[0].clone(), orphan], 3), "[DATA_LOSS]");
+    assert_eq!((marked(&scan), downloads), (vec![keys[0].clone(), orphan], 3));
 }
 
 #[tokio::test]
@@ -225,7 +225,7 @@ async fn a_failed_request_does_not_discard_the_garbage_of_other_partitions() {
         |id| Committed::Partition { leader_epoch: 5, generation: 3, view: (id == PARTITION).then_some(view) };
     let inventory = Inventory::take(bucket.remote.store()).await.unwrap();
     let scan = inventory.scan(&bucket.remote, AS_OF, None, None, committed).await.unwrap();
-    assert_eq!(marked(&scan), [other], "[DATA_LOSS]");
+    assert_eq!(marked(&scan), [other]);
     assert!(matches!(scan.unreadable, Some(Error::Unavailable { .. })));
 }
 
@@ -237,7 +237,7 @@ async fn a_repeated_upload_is_kept_while_the_committed_object_is_missing() {
     let committed = Committed::Partition { leader_epoch: 5, generation: 3, view: Some(view) };
     bucket.segment(1, 5, 1);
     bucket.s3.set_object(&keys[1], None);
-    assert_eq!(bucket.sweep(committed).await, Swept::Deleted(0), "[DATA_LOSS]");
+    assert_eq!(bucket.sweep(committed).await, Swept::Deleted(0));
     bucket.s3.set_object(&keys[1], Some(Bytes::new()));
     assert_eq!(bucket.sweep(committed).await, Swept::Deleted(1));
 }

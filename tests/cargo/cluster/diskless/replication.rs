@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use jackdaw_test_support::batch::{self, Batch};
+use jackdaw_test_support::requests;
 use jackdaw_test_support::scrape::Scrape;
 use jackdaw_test_support::transactions::{self, UNVERIFIED};
-use jackdaw_test_support::{DATA_LOSS, requests};
 use jackdaw_tiered::mock::{Fault, Op};
 
 use super::support::{ENABLED, Fixture, NODES, PRODUCE, SHARED, TOPIC, acknowledged, send};
@@ -74,7 +74,7 @@ fn bursts_on_a_thousand_partitions_share_objects_and_reach_their_own_logs() {
         });
         for data in partitions {
             let expected = [0, 1, 2].map(|burst| text(burst, data.partition_index));
-            assert_eq!(batch::texts(data.records.unwrap()), expected, "{DATA_LOSS} node {node}");
+            assert_eq!(batch::texts(data.records.unwrap()), expected, "node {node}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use jackdaw_test_support::batch::{self, Batch};
 use jackdaw_test_support::messages::ProduceRequest;
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
-use jackdaw_test_support::{Client, Cluster, ClusterOptions, DATA_LOSS, requests};
+use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
 use jackdaw_tiered::mock::MockS3;
 
 use crate::tiered::support::QUICK;
@@ -116,7 +116,7 @@ impl Fixture {
                 texts.extend(batch::texts(data.records?));
                 (texts.len() >= self.sent.get()).then_some(())
             });
-            assert_eq!(texts, expected(self.sent.get()), "{DATA_LOSS} node {node}");
+            assert_eq!(texts, expected(self.sent.get()), "node {node}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, requests};
+use jackdaw_test_support::{Cluster, ClusterOptions, requests};
 
 use crate::{Producer, expected, numbered, texts};
 
@@ -141,7 +141,7 @@ fn the_longest_log_leads_after_a_recovery_from_stale_metadata() {
     cluster.restart(1);
     add_voter(&mut cluster, 3);
     (0..2).for_each(|index| cluster.wait_isr("orders", index, &[1, 2, 3]));
-    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(50), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(50));
 }
 
 #[test]
@@ -164,7 +164,7 @@ fn an_operator_sees_the_awaited_broker_and_elects_without_it() {
     elect(&cluster, &["--yes", "--partition", "0"]).unwrap();
     assert_eq!([0, 1].map(|index| cluster.wait_leader("orders", index, |leader| leader > 0)), [2, 1]);
     cluster.wait_isr("orders", 0, &[1, 2]);
-    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(50), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(50));
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn an_automatic_unclean_election_waits_for_the_longer_log() {
     cluster.wipe(4);
     [2, 4, 3].into_iter().for_each(|id| cluster.start_node(id));
     cluster.wait_isr("orders", 0, &[2, 3, 4]);
-    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(10), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(10));
 }
 
 #[test]
@@ -290,7 +290,7 @@ fn a_partition_that_a_recovery_forgot_has_its_records_when_it_is_added_again() {
     recover(&cluster, 1, "--yes").unwrap();
     (1..=2).for_each(|id| cluster.start_node(id));
     grow(&cluster, "3");
-    assert_eq!(texts(&cluster.read_all("orders", 1)), expected(50), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 1)), expected(50));
     assert_eq!(cluster.produce("orders", 2, &numbered(0, 1)), 0);
 }
 
@@ -319,7 +319,7 @@ fn an_outdated_retention_deletes_nothing_until_the_recovery_is_confirmed() {
     // Waits for records that never arrive, while retention has many rounds.
     cluster.client(1).call(12, &requests::fetch_request("orders", 0, 1, 500, 1));
     let start = |cluster: &Cluster| requests::list_offset(&mut cluster.client(1), "orders", 0, -2);
-    assert_eq!(start(&cluster), 0, "{DATA_LOSS}");
+    assert_eq!(start(&cluster), 0);
     assert!(shown.contains("In this directory: later-0"), "{shown}");
     cluster.jackdaw(&["cluster", "confirm-restore", "--yes"]);
     cluster.wait_for("retention", |cluster| (start(cluster) == 1).then_some(()));
@@ -338,7 +338,7 @@ fn compaction_pauses_until_the_recovery_is_confirmed() {
     }
     // Waits for records that never arrive, while the cleaner has many rounds.
     cluster.client(1).call(12, &requests::fetch_request("state", 0, 4, 500, 1));
-    assert_eq!(cluster.read_all("state", 0).len(), 4, "{DATA_LOSS}");
+    assert_eq!(cluster.read_all("state", 0).len(), 4);
     cluster.jackdaw(&["cluster", "confirm-restore", "--yes"]);
     cluster.wait_for("compaction", |cluster| (cluster.read_all("state", 0).len() < 4).then_some(()));
 }

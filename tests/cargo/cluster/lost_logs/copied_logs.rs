@@ -129,7 +129,7 @@ fn old_copy_that_an_operator_accepts_is_reported() {
     fs::write(other.join("accept-outdated-logs"), "").unwrap();
     start_with(&mut cluster, &[&other]);
     assert_records(&cluster, &[2], 1);
-    assert!(has_loss_report(&cluster, &other), "[DATA_LOSS] it is not reported");
+    assert!(has_loss_report(&cluster, &other), "it is not reported");
     crash(&mut cluster, 2);
     start(&mut cluster, 2);
     assert_records(&cluster, &[2], 2);
@@ -208,7 +208,7 @@ fn copy_that_restores_the_first_records_of_a_deleted_original_keeps_them_and_is_
             remove_log_ends(&cluster, &disk);
         }
         start_with(&mut cluster, &[&other, &disk]);
-        assert_eq!(log_start_offset(&cluster), 0, "[DATA_LOSS]");
+        assert_eq!(log_start_offset(&cluster), 0);
         assert!(has_loss_report(&cluster, &other) || has_loss_report(&cluster, &disk));
     }
 }
@@ -219,7 +219,7 @@ fn copy_with_earlier_records_than_its_present_original_becomes_a_stray() {
     start_with(&mut cluster, &[&other, &disk]);
     assert_eq!(log_start_offset(&cluster), 4);
     let mut names = fs::read_dir(&other).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    assert!(names.any(|name| name.starts_with("orders-0.") && name.ends_with("-stray")), "[DATA_LOSS]");
+    assert!(names.any(|name| name.starts_with("orders-0.") && name.ends_with("-stray")));
 }
 
 #[test]
@@ -231,7 +231,7 @@ fn copy_that_starts_later_does_not_replace_its_present_original() {
     copy_orders(&other, &disk);
     fs::remove_file(disk.join("log-start-offset-checkpoint")).unwrap();
     start_with(&mut cluster, &[&incomplete, &disk]);
-    assert_eq!(log_start_offset(&cluster), 0, "[DATA_LOSS]");
+    assert_eq!(log_start_offset(&cluster), 0);
 }
 
 #[test]
@@ -242,7 +242,7 @@ fn copy_that_reaches_the_checkpoint_of_an_original_that_has_crashed_is_reported(
     fs::remove_dir_all(disk.join("orders-0")).unwrap();
     start_with(&mut cluster, &[&disk, &other]);
     produce(&cluster);
-    assert!(has_loss_report(&cluster, &other) || has_loss_report(&cluster, &disk), "[DATA_LOSS] it is not reported");
+    assert!(has_loss_report(&cluster, &other) || has_loss_report(&cluster, &disk), "it is not reported");
 }
 
 #[test]
@@ -295,7 +295,7 @@ fn copy_that_lacks_a_segment_waits_for_its_original() {
     stop(&mut cluster, 2);
     start_with(&mut cluster, &[&other, &disk]);
     produce(&cluster);
-    assert_eq!(requests::texts(&mut cluster.client(2), "orders", 0).len(), 2 * COUNT + 4, "[DATA_LOSS]");
+    assert_eq!(requests::texts(&mut cluster.client(2), "orders", 0).len(), 2 * COUNT + 4);
     assert!(!has_loss_report(&cluster, &other) && !has_loss_report(&cluster, &disk));
 }
 
@@ -313,7 +313,7 @@ fn old_copy_without_an_id_on_a_disk_that_has_crashed_is_reported() {
     copy_orders(&other, cluster.data_dir(2));
     start_with(&mut cluster, &[]);
     assert_records(&cluster, &[2], 1);
-    assert!(has_loss_report(&cluster, &other), "[DATA_LOSS] it is not reported");
+    assert!(has_loss_report(&cluster, &other), "it is not reported");
 }
 
 #[test]

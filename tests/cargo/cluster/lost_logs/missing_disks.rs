@@ -80,7 +80,7 @@ pub(super) fn assert_offline(cluster: &Cluster) {
     let metadata = cluster.wait_for("the unfenced broker", |cluster| {
         cluster.metadata_of(2, Some("orders")).filter(|it| it.brokers.iter().any(|broker| broker.node_id.0 == 2))
     });
-    assert_eq!(metadata.topics[0].partitions[0].leader_id.0, -1, "[DATA_LOSS] the outdated log leads");
+    assert_eq!(metadata.topics[0].partitions[0].leader_id.0, -1, "the outdated log leads");
 }
 
 pub(super) fn doctor(cluster: &Cluster) -> String {
@@ -104,7 +104,7 @@ fn assert_outdated_log_does_not_lead(mut cluster: Cluster) {
     assert_offline(&cluster);
     start(&mut cluster, 3);
     // The absent directory may have still more, so it stays eligible.
-    assert_eq!(eligible_replicas(&cluster), [2], "[DATA_LOSS]");
+    assert_eq!(eligible_replicas(&cluster), [2]);
     elect_uncleanly(&cluster);
     assert_records(&cluster, &[2, 3], 2);
 }
@@ -267,7 +267,7 @@ fn outdated_log_of_a_suspect_replica_is_not_compared_without_an_operator() {
         let output = cluster.jackdaw(&["topic", "elect", "orders", "--unclean", "--dry-run"]);
         (output.matches("end offset").count() == 2 || output.contains("nothing to elect")).then_some(output)
     });
-    assert!(logs.contains("an absent disk may have a newer log"), "[DATA_LOSS] {logs}");
+    assert!(logs.contains("an absent disk may have a newer log"), "{logs}");
     swap(&mut cluster, &disk, "unmounted", "stand-in");
     elect_uncleanly(&cluster);
     assert_records(&cluster, &[2, 3], 2);

@@ -54,7 +54,7 @@ fn only_eligible_replica_does_not_lead_from_a_snapshot_after_the_controller_rest
     crash(&mut cluster, 2);
     cluster.restart(1);
     start_on_old_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     assert!(cluster.said(2).contains(ROLLED_BACK));
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3], 2);
@@ -70,7 +70,7 @@ fn stale_replica_does_not_confirm_a_snapshot_after_the_wait() {
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 4);
     start_on_old_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
@@ -83,7 +83,7 @@ fn two_snapshots_do_not_confirm_each_other() {
     produce_and_record(&cluster, &[2, 3]);
     [4, 3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     [2, 3].into_iter().for_each(|id| start_on_old_snapshot(&mut cluster, id));
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] a snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "a snapshot leads");
     start(&mut cluster, 4);
     assert_records(&cluster, &[2, 3, 4], 2);
 }

@@ -82,7 +82,7 @@ pub(super) fn elect_uncleanly(cluster: &Cluster) {
 
 /// A snapshot waits beside a longer log that is not eligible, which only an operator can elect.
 pub(super) fn elect_longer_log(cluster: &Cluster) {
-    assert_eq!(leader(cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(cluster), Some(-1), "the snapshot leads");
     elect_uncleanly(cluster);
 }
 
@@ -136,7 +136,7 @@ pub(super) fn assert_records(cluster: &Cluster, isr: &[i32], rounds: usize) {
     // Commits whatever the leader has.
     produce(cluster);
     let served = requests::texts(&mut cluster.client(cluster.leader("orders", 0)), "orders", 0);
-    assert_eq!(served, vec![expected(COUNT); rounds + 1].concat(), "[DATA_LOSS]");
+    assert_eq!(served, vec![expected(COUNT); rounds + 1].concat());
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_runs() {
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 4);
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 3);
 }
@@ -183,7 +183,7 @@ fn roll_back(
 #[test]
 fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_has_the_same_log() {
     let mut cluster = roll_back_with_a_stale_replica(0);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     wait_until_awaited(&cluster, 3);
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
@@ -192,14 +192,14 @@ fn snapshot_waits_for_the_eligible_replica_although_a_stale_one_has_the_same_log
 #[test]
 fn stale_replica_that_continues_a_snapshot_waits_for_the_eligible_one() {
     let mut cluster = roll_back_with_a_stale_replica(1);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the stale replica leads");
+    assert_eq!(leader(&cluster), Some(-1), "the stale replica leads");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 3);
 }
 
 fn assert_snapshot_waits(ends: [fn(&mut Cluster, i32); 2]) {
     let mut cluster = roll_back(cluster_of(&[2, 3, 4]), 0, ends);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     wait_until_awaited(&cluster, 3);
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
@@ -233,7 +233,7 @@ fn cluster_with_a_stopped_waiting_replica() -> Cluster {
 fn snapshot_waits_for_the_replica_that_has_waited_for_it() {
     let mut cluster = cluster_with_a_stopped_waiting_replica();
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     wait_until_awaited(&cluster, 3);
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
@@ -314,7 +314,7 @@ fn snapshot_waits_for_a_waiting_replica_that_returns_with_a_failed_disk() {
     cluster.configure(3, "log.dirs", format!("{0}-second,{0}", disk.display()));
     start(&mut cluster, 3);
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     stop(&mut cluster, 3);
     fs::remove_file(&disk).unwrap();
     fs::rename(disk.with_extension("failed"), &disk).unwrap();
@@ -352,7 +352,7 @@ fn stored_suspension_is_resumed_only_in_its_leader_epoch_and_with_the_same_log()
         fs::write(&file, format!(r#"{{"has_lost_records":false,"replicas":[{replica}]}}"#)).unwrap();
         start(&mut cluster, 3);
         cluster.wait_for("the file's removal", |_| (!file.exists()).then_some(()));
-        assert_eq!(eligible_replicas(&cluster).contains(&3), eligible, "[DATA_LOSS]");
+        assert_eq!(eligible_replicas(&cluster).contains(&3), eligible);
     }
     cluster.wait_isr("orders", 0, &[3]);
 }
@@ -376,7 +376,7 @@ fn waiting_snapshot_that_is_then_marked_as_suspect_is_not_confirmed() {
     fs::write(cluster.data_dir(2).join("suspect-logs"), "").unwrap();
     end_wait(&cluster);
     start(&mut cluster, 2);
-    assert!(!eligible_replicas(&cluster).contains(&2), "[DATA_LOSS] the snapshot can lead");
+    assert!(!eligible_replicas(&cluster).contains(&2), "the snapshot can lead");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
@@ -395,12 +395,12 @@ fn snapshot_keeps_waiting_after_clean_restarts() {
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 4);
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     for _ in 0..2 {
         stop(&mut cluster, 2);
         start(&mut cluster, 2);
     }
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads after a restart");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads after a restart");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 2);
 }
@@ -410,7 +410,7 @@ fn two_of_three_crashed_replicas_recover_when_the_wait_ends() {
     let mut cluster = cluster_of(&[2, 3, 4]);
     [4, 3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 3);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    assert_eq!(leader(&cluster), Some(-1), "an unconfirmed replica leads");
     start(&mut cluster, 4);
     end_wait(&cluster);
     assert_records(&cluster, &[3, 4], 1);
@@ -422,7 +422,7 @@ fn waiting_replica_leads_when_the_wait_is_disabled() {
     stop(&mut cluster, 4);
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     [3, 4].into_iter().for_each(|id| start(&mut cluster, id));
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    assert_eq!(leader(&cluster), Some(-1), "an unconfirmed replica leads");
     cluster.jackdaw(&["config", "set", "--all-brokers", "crash.leader.election.wait.ms=0"]);
     assert_records(&cluster, &[3, 4], 1);
 }
@@ -432,7 +432,7 @@ fn unconfirmed_replica_leads_once_an_operator_gives_up_the_awaited_disk() {
     let mut cluster = cluster_of(&[2, 3]);
     [3, 2].into_iter().for_each(|id| crash(&mut cluster, id));
     start(&mut cluster, 3);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    assert_eq!(leader(&cluster), Some(-1), "an unconfirmed replica leads");
     fs::remove_dir_all(cluster.data_dir(2)).unwrap();
     start(&mut cluster, 2);
     wait_until_awaited(&cluster, 2);
@@ -455,7 +455,7 @@ fn snapshot_waits_for_the_replica_whose_disk_is_not_mounted() {
     // As operators do in an outage.
     cluster.jackdaw(&["config", "set", "--topic", "orders", "min.insync.replicas=1"]);
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     stop(&mut cluster, 3);
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
@@ -481,7 +481,7 @@ fn snapshot_waits_for_the_unmounted_disk_of_a_replica_that_has_restarted_with_a_
     assert!(Command::new("cp").arg("-a").arg(snapshot.join("orders-0")).arg(&disk).status().unwrap().success());
     start(&mut cluster, 3);
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     stop(&mut cluster, 3);
     fs::remove_dir_all(&disk).unwrap();
     fs::rename(disk.with_extension("unmounted"), &disk).unwrap();
@@ -562,7 +562,7 @@ fn replica_without_its_disk_does_not_confirm_the_snapshot_of_an_empty_log() {
     fs::remove_dir_all(cluster.data_dir(4)).unwrap();
     start(&mut cluster, 4);
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] the snapshot leads");
+    assert_eq!(leader(&cluster), Some(-1), "the snapshot leads");
     start(&mut cluster, 3);
     assert_records(&cluster, &[2, 3, 4], 1);
 }
@@ -573,9 +573,9 @@ fn operator_elects_an_unconfirmed_replica() {
     stop(&mut cluster, 3);
     take_snapshot(&mut cluster, 2);
     start_on_snapshot(&mut cluster, 2);
-    assert_eq!(leader(&cluster), Some(-1), "[DATA_LOSS] an unconfirmed replica leads");
+    assert_eq!(leader(&cluster), Some(-1), "an unconfirmed replica leads");
     elect_uncleanly(&cluster);
-    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT), "[DATA_LOSS]");
+    assert_eq!(texts(&cluster.read_all("orders", 0)), expected(COUNT));
 }
 
 #[test]

@@ -8,7 +8,6 @@ use jackdaw_protocol::messages::alter_mirror_request::MirrorProperty;
 use jackdaw_protocol::messages::{
     FetchRequest, MetadataRequest, Request, ResponseError, SaslAuthenticateRequest, SaslHandshakeRequest,
 };
-use jackdaw_test_support::DATA_LOSS;
 use jackdaw_test_support::requests::{self, text};
 
 use super::following::source_with;
@@ -28,12 +27,12 @@ fn an_unreachable_source_is_reported_and_the_mirror_continues_when_it_returns() 
     let error = target.until("the partition's error", || target.mirror_topic("t")?.partitions.pop()?.error);
     assert!(error.contains(&proxy.address().to_string()), "{error}");
     let response = target.try_alter(&request("promote"));
-    assert_eq!(response.error_code, ResponseError::OffsetNotAvailable.code(), "{DATA_LOSS} {response:?}");
+    assert_eq!(response.error_code, ResponseError::OffsetNotAvailable.code(), "{response:?}");
     assert!(response.error_message.unwrap().contains("use `failover`"));
 
     proxy.redirect(Some(source.address()));
     target.wait_end("t", 0, 10);
-    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(10), "{DATA_LOSS}");
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(10));
 }
 
 #[test]
@@ -82,7 +81,7 @@ fn a_stalled_source_blocks_neither_local_topics_nor_a_failover() {
     assert_eq!(target.mirror().unwrap().poll_error, None, "no request to the source has timed out yet");
     target.alter(&request("failover"));
     target.wait_state("t", "stopped");
-    assert_eq!(requests::texts(client, "t", 0)[..5], expected(5), "{DATA_LOSS}");
+    assert_eq!(requests::texts(client, "t", 0)[..5], expected(5));
 }
 
 #[test]
@@ -104,7 +103,7 @@ fn a_throttled_fetch_delays_the_next_one_and_loses_nothing() {
     target.wait_end("t", 0, 5);
     let throttled_at = throttled_at.lock().unwrap().unwrap();
     assert!(proxy.requests::<FetchRequest>()[1].1 >= throttled_at + THROTTLE);
-    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(5), "{DATA_LOSS}");
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(5));
 }
 
 /// Apache Kafka closes a connection on which that happens.

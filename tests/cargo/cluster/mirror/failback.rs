@@ -2,7 +2,7 @@
 
 use jackdaw_protocol::messages::FetchRequest;
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::{Broker, DATA_LOSS, requests};
+use jackdaw_test_support::{Broker, requests};
 
 use super::proxy::Proxy;
 use super::scripted::{TOPIC, batches_from};
@@ -37,14 +37,14 @@ fn the_end_of_a_chain_continues_when_its_middle_is_promoted_and_the_first_cluste
     a.alter(&create_request(proxy.address(), TOPIC).with_failback(true));
     assert_eq!(a.wait_state(TOPIC, "failed").cause.as_deref(), Some("diverged"));
     let kept = requests::texts(&mut a.client(), TOPIC, 0);
-    assert_eq!(kept, ["shared", "shared", "forgotten", "forgotten"], "{DATA_LOSS}");
+    assert_eq!(kept, ["shared", "shared", "forgotten", "forgotten"]);
     a.alter(&request("rewind"));
     produce(&b, "later");
 
     let expected = batches_from(&mut b.client(), 0);
     for mirror in [&a, &c] {
         mirror.wait_end(TOPIC, 0, 7);
-        assert_eq!(batches_from(&mut mirror.client(), 0), expected, "{DATA_LOSS}");
+        assert_eq!(batches_from(&mut mirror.client(), 0), expected);
     }
     assert_eq!(offsets.try_iter().min(), Some(2), "the shared records are not copied again");
     assert_eq!(requests::topic_id(&mut a.client(), TOPIC).topic_id, id);

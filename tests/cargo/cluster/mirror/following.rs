@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::{
     ResponseError,
 };
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, Client, ClusterOptions, DATA_LOSS};
+use jackdaw_test_support::{Broker, Client, ClusterOptions};
 
 use super::proxy::Proxy;
 use super::support::{Destination, create_request, options, request};
@@ -84,7 +84,7 @@ fn a_topic_that_is_deleted_or_recreated_at_the_source_fails_and_keeps_its_record
     proxy.redirect(Some(source.address()));
     for topic in ["deleted", "recreated"] {
         assert_eq!(target.wait_state(topic, "failed").cause.unwrap().as_str(), format!("source_{topic}"));
-        assert_eq!(requests::texts(&mut target.client(), topic, 0), expected(5), "{DATA_LOSS} {topic}");
+        assert_eq!(requests::texts(&mut target.client(), topic, 0), expected(5), "{topic}");
     }
     assert!(proxy.requests::<FetchRequest>().iter().all(|(version, _)| *version == 12));
 }
@@ -101,7 +101,7 @@ fn a_topic_that_is_recreated_while_it_is_fetched_by_id_fails_and_keeps_its_recor
         requests::produce(client, "t", 0, &numbered(from, 5));
     }
     assert_eq!(target.wait_state("t", "failed").cause.unwrap().as_str(), "source_recreated");
-    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(5), "{DATA_LOSS}");
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(5));
     assert!(proxy.requests::<FetchRequest>().iter().all(|(version, _)| *version > 12));
 }
 
@@ -125,7 +125,7 @@ fn an_address_that_leads_to_another_cluster_fails_the_topics_until_they_are_resu
     requests::produce(&mut source.client(), "t", 0, &numbered(5, 1));
     target.alter(&request("resume"));
     target.wait_end("t", 0, 6);
-    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(6), "{DATA_LOSS}");
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(6));
 }
 
 #[test]

@@ -7,7 +7,7 @@ use jackdaw_protocol::messages::produce_response::PartitionProduceResponse;
 use jackdaw_protocol::messages::{FetchRequest, ProduceRequest, ResponseError, TransactionalId};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, Client, DATA_LOSS};
+use jackdaw_test_support::{Broker, Client};
 
 use super::offsets::source;
 use super::promotion::run;
@@ -64,8 +64,8 @@ fn pipelined_writes_are_in_both_clusters_in_order_when_they_are_acknowledged() {
         assert_eq!(Vec::from_iter(offsets), [10, 12, 14, 16, 18].map(|offset| (0, offset)));
     }
     assert_eq!(rejection(&target, &requests::produce_request("t", 0, 1, numbered(20, 1).bytes())).0, None);
-    assert_eq!(requests::texts(client, "t", 0), expected(21), "{DATA_LOSS}");
-    assert_eq!(requests::texts(&mut source.client(), "t", 0), expected(21), "{DATA_LOSS}");
+    assert_eq!(requests::texts(client, "t", 0), expected(21));
+    assert_eq!(requests::texts(&mut source.client(), "t", 0), expected(21));
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn a_promotion_delays_running_producers_without_an_error() {
         is_done.store(true, Ordering::Relaxed);
         writer.join().unwrap()
     });
-    assert_eq!(promoted_texts(&target), expected(count), "{DATA_LOSS}");
+    assert_eq!(promoted_texts(&target), expected(count));
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn a_write_is_not_acknowledged_without_its_copy() {
     let target = forwarding(proxy.address());
     proxy.edit::<FetchRequest>(|_, response| response.responses.clear());
     let response = pipeline(&mut target.client(), &[numbered(10, 1)], 500).remove(0);
-    assert_eq!(response.error_code, ResponseError::RequestTimedOut.code(), "{DATA_LOSS} {response:?}");
+    assert_eq!(response.error_code, ResponseError::RequestTimedOut.code(), "{response:?}");
     assert_eq!(requests::texts(&mut source.client(), "t", 0), expected(11));
 }
 
@@ -145,7 +145,7 @@ fn an_offset_that_the_copy_has_passed_is_not_acknowledged() {
     let target = forwarding(proxy.address());
     proxy.edit::<ProduceRequest>(|_, response| response.responses[0].partition_responses[0].base_offset = 0);
     let (error, message) = rejection(&target, &requests::produce_request("t", 0, -1, numbered(10, 1).bytes()));
-    assert!(error == Some(ResponseError::NotEnoughReplicas) && message.contains("offset 0"), "{DATA_LOSS} {message}");
+    assert!(error == Some(ResponseError::NotEnoughReplicas) && message.contains("offset 0"), "{message}");
 }
 
 #[test]

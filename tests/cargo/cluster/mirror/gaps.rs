@@ -5,7 +5,7 @@ use jackdaw_protocol::messages::{DescribeMirrorsRequest, TransactionalId};
 use jackdaw_protocol::records::{EndTransactionMarker, Header};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED, UNVERIFIED};
-use jackdaw_test_support::{Broker, ClusterOptions, DATA_LOSS, requests};
+use jackdaw_test_support::{Broker, ClusterOptions, requests};
 
 use super::following::setting;
 use super::guards::failure_before;
@@ -66,11 +66,11 @@ fn a_transaction_whose_abort_marker_has_expired_stays_aborted() {
         let mut mirror = mirror_of(&source, 1);
         source.change(|log| log.batches = after_compaction);
         assert_eq!(failure_before(&mirror, 4), None);
-        assert_eq!(decided(&mirror, 0), (4, vec![0]), "{DATA_LOSS}");
+        assert_eq!(decided(&mirror, 0), (4, vec![0]));
         mirror.kill();
         mirror.start_again();
         mirror.wait_end(TOPIC, 0, 4);
-        assert_eq!([0, 3].map(|offset| decided(&mirror, offset)), [(4, vec![0]), (4, vec![])], "{DATA_LOSS}");
+        assert_eq!([0, 3].map(|offset| decided(&mirror, offset)), [(4, vec![0]), (4, vec![])]);
     }
 }
 
@@ -84,8 +84,8 @@ fn without_the_settings_of_the_source_a_transaction_is_committed_across_a_gap() 
     let rest = [record("a", 0, 4), commit(0, 5)];
     source.change(|log| (log.batches, log.second_segment) = ([&copied[1..], &rest[..]].concat(), Some(1)));
     assert_eq!(failure_before(&mirror, 6), None);
-    assert_eq!(batches_from(&mut mirror.client(), 0), [&copied[..], &rest[..]].concat(), "{DATA_LOSS}");
-    assert_eq!(decided(&mirror, 0), (6, vec![]), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), [&copied[..], &rest[..]].concat());
+    assert_eq!(decided(&mirror, 0), (6, vec![]));
     mirror.alter(&request("promote"));
 }
 
@@ -96,7 +96,7 @@ fn more_replaced_transactions_than_a_gap_has_offsets_do_not_fail_the_topic() {
     let mirror = mirror_of(&source, 2);
     source.change(|log| log.batches = vec![commit(0, 3), commit_of(8, 0, 4), plain("a", 5)]);
     assert_eq!(failure_before(&mirror, 6), None);
-    assert_eq!(decided(&mirror, 0), (6, vec![0, 1]), "{DATA_LOSS}");
+    assert_eq!(decided(&mirror, 0), (6, vec![0, 1]));
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn a_commit_marker_is_confirmed_after_a_restart_that_follows_a_gap() {
     source.change(|log| log.batches = vec![plain("b", 2), commit(0, 3)]);
     mirror.start_again();
     mirror.wait_end(TOPIC, 0, 4);
-    assert_eq!(decided(&mirror, 0), (4, vec![0]), "{DATA_LOSS}");
+    assert_eq!(decided(&mirror, 0), (4, vec![0]));
 }
 
 /// A mirror whose log ends after a gap with an open transaction, as a partial append leaves it. It restarts when the
@@ -128,7 +128,7 @@ fn a_transaction_whose_marker_was_in_a_passed_gap_is_not_committed_with_the_next
         let (_source, mirror) =
             restarted_after_gap([kept, vec![plain("b", 2), record("a", 0, 3), commit(0, 4)]].concat());
         let reason = failure_before(&mirror, 5);
-        assert_eq!(decided(&mirror, 0), (0, vec![]), "{DATA_LOSS}");
+        assert_eq!(decided(&mirror, 0), (0, vec![]));
         assert!(reason.unwrap().contains(finding));
         mirror.alter(&request("rewind"));
         mirror.wait_end(TOPIC, 0, 5);
@@ -139,7 +139,7 @@ fn a_transaction_whose_marker_was_in_a_passed_gap_is_not_committed_with_the_next
 fn a_transaction_that_is_open_across_a_gap_in_both_logs_is_committed_after_a_restart() {
     let (_source, mirror) = restarted_after_gap(vec![record("a", 0, 0), plain("b", 1), plain("b", 2), commit(0, 3)]);
     assert_eq!(failure_before(&mirror, 4), None);
-    assert_eq!(decided(&mirror, 0), (4, vec![]), "{DATA_LOSS}");
+    assert_eq!(decided(&mirror, 0), (4, vec![]));
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn a_failback_fails_if_it_leaves_a_transaction_open_that_the_standby_never_had()
         }
         let end = 3 + i64::from(is_id_reused);
         primary.alter(&create_request(standby.address(), TOPIC).with_failback(true));
-        assert!(failure_before(&primary, end).expect(DATA_LOSS).contains("transaction at offset 0"));
+        assert!(failure_before(&primary, end).unwrap().contains("transaction at offset 0"));
         primary.alter(&request("rewind"));
         primary.wait_end(TOPIC, 0, end);
         assert_eq!(decided(&primary, 0), (3, vec![]));
@@ -185,7 +185,7 @@ fn a_recheck_survives_a_restart_after_the_topic_is_no_longer_compacted() {
     mirror.kill();
     source.change(|log| log.batches.push(plain("c", 3)));
     mirror.start_again();
-    assert!(recheck_failure(&mirror, 4).expect(DATA_LOSS).contains("deleted the key of offset 0"));
+    assert!(recheck_failure(&mirror, 4).unwrap().contains("deleted the key of offset 0"));
 }
 
 #[test]
@@ -200,7 +200,7 @@ fn the_offsets_of_a_gap_are_reported_as_lost_unless_the_topic_is_compacted() {
             }
             source.change(|log| log.batches.push(ten(offset, 0)));
             mirror.wait_end(TOPIC, 0, offset + 10);
-            assert_eq!(mirror.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, lost, "{DATA_LOSS}");
+            assert_eq!(mirror.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, lost);
         }
     }
 }
@@ -231,7 +231,7 @@ fn lost_offsets_are_reported_although_their_leader_crashes_during_a_controller_o
         cluster.start_node(2);
         cluster.wait_ready(1);
         cluster.wait_end(TOPIC, 0, 60);
-        assert_eq!(cluster.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, 40, "{DATA_LOSS}");
+        assert_eq!(cluster.mirror_topic(TOPIC).unwrap().partitions[0].lost_offsets, 40);
     }
 }
 
@@ -252,7 +252,7 @@ fn a_hanging_transaction_stays_open_under_the_next_leader() {
     let next = cluster.wait_leader(TOPIC, 0, |id| id != first);
     produce(1);
     cluster.wait_end(TOPIC, 0, 10_002);
-    assert_eq!(fetch(&mut cluster.client(next), 0).last_stable_offset, 0, "{DATA_LOSS}");
+    assert_eq!(fetch(&mut cluster.client(next), 0).last_stable_offset, 0);
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn a_missed_tombstone_is_found_although_the_next_leader_of_the_source_still_has_
         mirror.wait_end(TOPIC, 0, 3);
         let replica = [plain("a", 0), stored(&Batch::tombstone("a"), 1, 0), plain("b", 2), plain("c", 3)];
         source.change(|log| (log.leader_epoch, log.batches) = (1, replica[usize::from(!has_value)..].to_vec()));
-        assert!(recheck_failure(&mirror, 4).expect(DATA_LOSS).contains("deleted the key of offset 0"));
+        assert!(recheck_failure(&mirror, 4).unwrap().contains("deleted the key of offset 0"));
     }
 }
 
@@ -277,7 +277,7 @@ fn a_value_in_a_gap_is_reported_once_the_source_has_lost_its_replacement() {
     mirror.wait_state(TOPIC, "failed");
     mirror.alter(&request("rewind"));
     mirror.wait_end(TOPIC, 0, 12);
-    assert!(recheck_failure(&mirror, 12).expect(DATA_LOSS).contains("current value at offset 0"));
+    assert!(recheck_failure(&mirror, 12).unwrap().contains("current value at offset 0"));
 }
 
 /// The reason why the topic fails, or `None` once it is copied up to `end` and has no warning.
@@ -305,7 +305,7 @@ fn a_base_offset_that_is_raised_in_a_response_of_one_batch_skips_no_records() {
         });
     });
     mirror.wait_end(TOPIC, 0, 60);
-    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
 }
 
 /// The batch of offset 2 is the last of its segment, and is stored with another base offset.
@@ -315,7 +315,7 @@ fn assert_fails_with_base_offset(wrong: i64) {
     let source = Scripted::with(&batches[..2]);
     let mirror = mirror_of(&source, 2);
     source.change(|log| (log.batches, log.second_segment) = (batches.clone(), Some(3)));
-    let reason = failure_before(&mirror, 6).expect(DATA_LOSS);
+    let reason = failure_before(&mirror, 6).unwrap();
     assert!(reason.contains("offset 2 is corrupt"), "{reason}");
     assert_eq!(batches_from(&mut mirror.client(), 0), batches[..2]);
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use jackdaw_protocol::messages::{FetchRequest, MetadataRequest};
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::{Broker, DATA_LOSS, requests};
+use jackdaw_test_support::{Broker, requests};
 
 use super::following::setting;
 use super::proxy::Proxy;
@@ -81,12 +81,12 @@ fn a_failback_keeps_records_below_the_log_start_of_the_standby_until_the_rewind(
         requests::delete_records(&mut standby.client(), TOPIC, 0, standby_start);
         primary.alter(&create_request(standby.address(), TOPIC).with_failback(true));
         assert_eq!(announced(&primary), [0], "the standby starts at {standby_start}");
-        assert_eq!(batches_from(&mut primary.client(), 0), before, "{DATA_LOSS}");
+        assert_eq!(batches_from(&mut primary.client(), 0), before);
 
         primary.alter(&request("rewind"));
         primary.wait_end(TOPIC, 0, 31);
         let [ours, theirs] = [&primary, &standby].map(|broker| batches_from(&mut broker.client(), standby_start));
-        assert_eq!(ours, theirs, "{DATA_LOSS}");
+        assert_eq!(ours, theirs);
     }
 }
 
@@ -99,7 +99,7 @@ fn a_failback_into_an_emptied_log_copies_all_records_of_the_standby() {
     primary.alter(&create_request(standby.address(), TOPIC).with_failback(true));
     primary.alter(&request("rewind"));
     primary.wait_end(TOPIC, 0, 31);
-    assert_eq!(batches_from(&mut primary.client(), 0), batches_from(&mut standby.client(), 0), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut primary.client(), 0), batches_from(&mut standby.client(), 0));
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_rewind_deletes_only_the_offsets_that_it_has_announced() {
     mirror.alter(&request("rewind"));
     mirror.wait_state(TOPIC, "failed");
     assert_eq!(announced(&mirror), [10]);
-    assert_eq!(batches_from(&mut mirror.client(), 0), before, "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), before);
     mirror.alter(&request("rewind"));
     mirror.until("the source's records", || (batches_from(&mut mirror.client(), 0) == source.batches()).then_some(()));
 }
@@ -203,7 +203,7 @@ fn a_gap_after_a_pause_is_passed_only_if_the_source_accounts_for_every_committed
         mirror.alter(&request("resume"));
         match (failure_before(&mirror, 3), finding) {
             (Some(reason), Some(finding)) => assert!(reason.contains(finding), "{reason}"),
-            (reason, finding) => assert_eq!(reason.as_deref(), finding, "{DATA_LOSS}"),
+            (reason, finding) => assert_eq!(reason.as_deref(), finding),
         }
     }
 }
@@ -217,7 +217,7 @@ fn without_the_settings_of_the_source_a_gap_that_may_hide_a_tombstone_fails_the_
     assert!(warning.contains("DescribeConfigs"), "{warning}");
     mirror.wait_end(TOPIC, 0, 1);
     source.change(|log| log.batches = vec![ten(2, 0)]);
-    assert!(failure_before(&mirror, 12).expect(DATA_LOSS).contains("deleted the key of offset 0"));
+    assert!(failure_before(&mirror, 12).unwrap().contains("deleted the key of offset 0"));
 }
 
 /// The reason why the topic fails, or `None` once it is copied up to `end`.
@@ -295,7 +295,7 @@ fn a_raised_base_offset_at_the_end_of_a_response_skips_no_records() {
     };
     let source = Scripted::start(SourceLog { batches, damage: Some(raise), ..SourceLog::default() }, &[]);
     let mirror = mirror_of(&source, 40);
-    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
 }
 
 #[test]
@@ -317,7 +317,7 @@ fn a_recheck_that_was_pending_at_a_restart_runs_once_the_topic_has_caught_up() {
         mirror.kill();
         mirror.start_again();
         mirror.wait_end(TOPIC, 0, 3);
-        assert!(is_pending(&mirror), "{DATA_LOSS}");
+        assert!(is_pending(&mirror));
         source.change(|log| {
             log.batches.drain(..usize::from(!is_intact));
             log.batches.push(record("c", 3));

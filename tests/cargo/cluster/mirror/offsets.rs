@@ -19,7 +19,7 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_protocol::records::Header;
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, Client, Cluster, DATA_LOSS, batch, transactions};
+use jackdaw_test_support::{Broker, Client, Cluster, batch, transactions};
 
 use super::proxy::Proxy;
 use super::support::{Destination, create_request, options, request};
@@ -93,7 +93,7 @@ pub(super) fn wait_not_ready(target: &Broker, reason: &str) {
         |response: &AlterMirrorResponse| response.error_message.as_ref().is_some_and(|it| it.contains(reason));
     let response = target.until(reason, || {
         let response = target.try_alter(&request("promote"));
-        assert_ne!(response.error_code, 0, "{DATA_LOSS} promoted despite: {reason}");
+        assert_ne!(response.error_code, 0, "promoted despite: {reason}");
         Some(response).filter(has_reason)
     });
     assert!(ResponseError::try_from_code(response.error_code).unwrap().is_retriable(), "{response:?}");
@@ -137,7 +137,7 @@ fn a_source_that_is_200_ms_away_is_copied_and_promoted() {
     commit(source.address(), "app", 5, -1);
     target.create_mirror(proxy.address(), "t");
     target.wait_end("t", 0, 10);
-    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(10), "{DATA_LOSS}");
+    assert_eq!(requests::texts(&mut target.client(), "t", 0), expected(10));
     commit(source.address(), "app", 7, -1);
     target.alter(&request("promote"));
     assert_eq!(committed(&target, "app"), Some((7, -1)));
@@ -240,7 +240,7 @@ fn a_restarted_coordinator_keeps_local_commits_and_follows_resets_and_deletions(
     target.start_again();
     target.alter(&request("promote"));
     let offsets = groups.map(|group| committed(&target, group).map(|(offset, _)| offset));
-    assert_eq!(offsets, [Some(1), Some(2), None, Some(6), Some(6)], "{DATA_LOSS}");
+    assert_eq!(offsets, [Some(1), Some(2), None, Some(6), Some(6)]);
 }
 
 /// A primary that ends at offset 15 and its standby that ends at 20. They diverge at 10.
@@ -267,7 +267,7 @@ fn a_rewind_lowers_the_offsets_beyond_its_truncation_once() {
     primary.wait_end("t", 0, 20);
     primary.alter(&request("promote"));
     let offsets = ["ahead", "behind"].map(|group| committed(&primary, group));
-    assert_eq!(offsets, [Some((10, -1)), Some((4, 0))], "{DATA_LOSS}");
+    assert_eq!(offsets, [Some((10, -1)), Some((4, 0))]);
 
     commit(primary.address(), "ahead", 18, -1);
     primary.kill();
@@ -284,7 +284,7 @@ fn promote_waits_for_a_transaction_that_holds_the_first_offset_of_a_group() {
 
     assert_eq!(source.client().call(3, &end).error_code, 0);
     target.alter(&request("promote"));
-    assert_eq!(committed(&target, "app"), Some((3, -1)), "{DATA_LOSS}");
+    assert_eq!(committed(&target, "app"), Some((3, -1)));
 }
 
 #[test]
@@ -299,7 +299,7 @@ fn a_rewind_keeps_a_local_commit_that_is_later_than_the_failback() {
     primary.alter(&request("rewind"));
     primary.wait_end("t", 0, 20);
     primary.alter(&request("promote"));
-    assert_eq!(groups.map(|group| committed(&primary, group)), [Some((18, -1)), Some((4, -1))], "{DATA_LOSS}");
+    assert_eq!(groups.map(|group| committed(&primary, group)), [Some((18, -1)), Some((4, -1))]);
 }
 
 #[test]
@@ -312,10 +312,10 @@ fn a_rewind_lowers_the_offsets_of_open_transactions() {
     primary.wait_end("t", 0, 20);
     ends.iter().for_each(|end| assert_eq!(primary.client().call(3, end).error_code, 0));
     let offsets = |broker: &Broker| ["ahead", "reset"].map(|group| broker.until(group, || committed(broker, group)).0);
-    assert_eq!(offsets(&primary), [10, 4], "{DATA_LOSS}");
+    assert_eq!(offsets(&primary), [10, 4]);
     primary.kill();
     primary.start_again();
-    assert_eq!(offsets(&primary), [10, 4], "{DATA_LOSS}");
+    assert_eq!(offsets(&primary), [10, 4]);
 }
 
 #[test]
@@ -328,7 +328,7 @@ fn a_commit_during_a_rewind_is_not_above_its_truncation() {
     primary.alter(&request("rewind"));
     primary.wait_state("t", "rewinding");
     commit(primary.address(), "app", 15, 0);
-    assert_eq!(committed(&primary, "app"), Some((10, -1)), "{DATA_LOSS}");
+    assert_eq!(committed(&primary, "app"), Some((10, -1)));
 }
 
 #[test]
@@ -379,7 +379,7 @@ fn commit_times_do_not_decide_which_offsets_predate_a_rewind() {
     for error_ms in [3_600_000, -3_600_000] {
         restart_with_commit_times(&mut primary, error_ms);
         let offsets = ["before", "after", "last"].map(|group| primary.until(group, || committed(&primary, group)).0);
-        assert_eq!(offsets, [10, 17, 18], "{DATA_LOSS} with a clock error of {error_ms} ms");
+        assert_eq!(offsets, [10, 17, 18], "with a clock error of {error_ms} ms");
     }
 }
 
@@ -419,12 +419,12 @@ fn a_group_does_not_advance_past_input_whose_output_is_not_copied() {
         commit(source.address(), "reset", offset, 0);
         wait_committed(&target, "reset", offset);
     }
-    assert_eq!(committed(&target, "app"), Some((3, 0)), "{DATA_LOSS}");
+    assert_eq!(committed(&target, "app"), Some((3, 0)));
     commit(target.address(), "moved", 6, 0);
     requests::delete_records(&mut source.client(), "t", 0, 5);
     wait_committed(&target, "app", 5);
     proxy.restore::<FetchRequest>();
     wait_committed(&target, "app", 8);
     target.alter(&request("promote"));
-    assert_eq!(committed(&target, "moved"), Some((6, 0)), "{DATA_LOSS} an older commit replaced a local one");
+    assert_eq!(committed(&target, "moved"), Some((6, 0)), "an older commit replaced a local one");
 }

@@ -4,9 +4,9 @@ use std::process::Command;
 
 use jackdaw_protocol::messages::metadata_request::MetadataRequestTopic;
 use jackdaw_protocol::messages::{FetchRequest, ListOffsetsRequest, MetadataRequest, ResponseError};
+use jackdaw_test_support::Broker;
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::requests::{self, text};
-use jackdaw_test_support::{Broker, DATA_LOSS};
 use serde_json::Value;
 
 use super::following::setting;
@@ -126,7 +126,7 @@ fn a_promoted_topic_has_the_latest_retention_of_the_source_whatever_the_local_de
     target.stop();
     target.start_again_with(options().set("log.retention.hours", 1).set("log.cleanup.policy", "compact"));
     for name in ["retention.ms", "retention.bytes", "cleanup.policy"] {
-        assert_eq!(setting(&target, "t", name), setting(&source, "t", name), "{DATA_LOSS} {name}");
+        assert_eq!(setting(&target, "t", name), setting(&source, "t", name), "{name}");
     }
 }
 

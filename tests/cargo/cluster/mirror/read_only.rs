@@ -4,7 +4,7 @@ use jackdaw_protocol::messages::create_partitions_request::CreatePartitionsTopic
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::{CreatePartitionsRequest, DeleteRecordsRequest, ResponseError};
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::{Client, DATA_LOSS, requests};
+use jackdaw_test_support::{Client, requests};
 
 use super::records::mirror_of;
 use super::scripted::{Scripted, TOPIC, batches_from, ten};
@@ -40,7 +40,7 @@ fn records_partitions_and_copied_settings_cannot_be_changed_until_the_topic_is_s
     assert!(produce(client, 1).1.contains("jackdaw mirror promote old"));
     mirror.alter(&request("pause"));
     assert_eq!(change(client), rejected);
-    assert_eq!(batches_from(client, 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(client, 0), source.batches());
 
     mirror.alter(&request("failover"));
     mirror.wait_state(TOPIC, "stopped");

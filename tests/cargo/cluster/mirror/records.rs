@@ -9,7 +9,7 @@ use jackdaw_protocol::messages::FetchRequest;
 use jackdaw_protocol::records::filler;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED, UNVERIFIED};
-use jackdaw_test_support::{Broker, DATA_LOSS, requests};
+use jackdaw_test_support::{Broker, requests};
 
 use super::proxy::Proxy;
 use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, fetch, stored, ten};
@@ -60,7 +60,7 @@ fn batches_and_transactions_arrive_unchanged_and_idle_partitions_are_not_named()
         mirror.wait_end(TOPIC, 0, 8);
         assert_eq!(named.load(Ordering::SeqCst), 1);
 
-        assert_eq!(batches_from(&mut mirror.client(), 0), batches_from(&mut client, 0), "{DATA_LOSS}");
+        assert_eq!(batches_from(&mut mirror.client(), 0), batches_from(&mut client, 0));
         // The old batch has a segment of its own, and a response ends with its segment.
         let committed = transactions::fetch(&mut mirror.client(), 12, TOPIC, COMMITTED, 2, 1 << 20);
         assert_eq!((committed.last_stable_offset, transactions::aborted(&committed)), (6, Some(vec![(1, 2)])));
@@ -77,7 +77,7 @@ fn gaps_and_empty_batches_keep_their_offsets_through_a_crash() {
     mirror.start_again();
     source.change(|log| log.batches.push(ten(3_000_010, 2)));
     mirror.wait_end(TOPIC, 0, 3_000_020);
-    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn a_new_source_leader_with_a_lower_high_watermark_truncates_nothing() {
     mirror.until("the lower high watermark", || {
         (mirror.mirror_topic(TOPIC)?.partitions[0].source_high_watermark == 10).then_some(())
     });
-    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
     source.change(|log| {
         log.high_watermark = None;
         log.batches.push(ten(20, 4));
@@ -122,7 +122,7 @@ fn a_truncated_or_corrupt_batch_is_fetched_again_and_an_old_format_fails_the_top
         });
         mirror.wait_end(TOPIC, 0, end + 20);
     }
-    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
 
     source.change(|log| {
         log.batches.push(ten(70, 0));
@@ -161,7 +161,7 @@ fn a_compacted_topic_that_may_have_missed_a_tombstone_fails_and_rewind_copies_it
     mirror.wait_end(TOPIC, 0, 3);
     assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
     let is_kept = |line: &str| line.contains("mirror-recreated") && line.contains("kept_in");
-    assert!(mirror.said().lines().any(is_kept), "{DATA_LOSS} the replaced topic is not set aside");
+    assert!(mirror.said().lines().any(is_kept), "the replaced topic is not set aside");
 }
 
 #[test]
@@ -201,7 +201,7 @@ fn local_retention_begins_only_with_the_stop() {
     requests::create_topic_with(&mut client, "local", 1, &[("retention.ms", "1")]);
     requests::produce(&mut client, "local", 0, &Batch::of(["old"]).timestamp(1000));
     mirror.wait_for("retention", || requests::list_offset(&mut client, "local", 0, -2) == 1);
-    assert_eq!(batches_from(&mut client, 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut client, 0), source.batches());
 
     mirror.alter(&request("failover"));
     mirror.wait_for("retention after the stop", || requests::list_offset(&mut client, TOPIC, 0, -2) >= 3);
@@ -285,5 +285,5 @@ fn the_history_of_a_mirror_counts_from_its_timestamps_and_later_records_from_the
 
     mirror.alter(&request("failover"));
     mirror.wait_for_log("retention deleted segments");
-    assert_eq!(requests::list_offset(&mut mirror.client(), TOPIC, 0, -2), 1, "{DATA_LOSS}");
+    assert_eq!(requests::list_offset(&mut mirror.client(), TOPIC, 0, -2), 1);
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use jackdaw_protocol::messages::ResponseError;
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED};
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS, log_dirs, requests};
+use jackdaw_test_support::{Cluster, ClusterOptions, log_dirs, requests};
 
 use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, stored, ten, try_batches_from};
 use super::support::{Destination, request};
@@ -52,7 +52,7 @@ fn assert_replicas(cluster: &Cluster, nodes: &[i32], (start, end): (i64, i64), e
         };
         let what = format!("node {node} to serve offsets {start} to {end}");
         let batches = cluster.until(&what, || try_batches_from(start, fetch));
-        assert_eq!(batches, expected, "{DATA_LOSS} node {node}");
+        assert_eq!(batches, expected, "node {node}");
     }
 }
 

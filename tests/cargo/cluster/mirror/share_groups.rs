@@ -6,7 +6,7 @@ use jackdaw_protocol::messages::{
 };
 use jackdaw_test_support::requests::text;
 use jackdaw_test_support::share_consumer::{self, ACCEPT, ShareConsumer};
-use jackdaw_test_support::{Broker, DATA_LOSS, requests, share_group};
+use jackdaw_test_support::{Broker, requests, share_group};
 
 use super::proxy::Proxy;
 use super::support::{Destination, create_request, options, request};
@@ -32,7 +32,7 @@ fn a_share_group_gets_the_records_that_replace_those_of_a_rewind() {
     mirror.wait_state("jobs", "failed");
     mirror.alter(&request("rewind"));
     mirror.wait_end("jobs", 0, 8);
-    assert_eq!(ShareConsumer::new(mirror.client(), "g", "jobs").fetch(500), [(3, 7, 1)], "{DATA_LOSS}");
+    assert_eq!(ShareConsumer::new(mirror.client(), "g", "jobs").fetch(500), [(3, 7, 1)]);
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn a_share_group_gets_once_the_records_that_replace_those_that_both_clusters_los
     mirror.start_again();
     mirror.wait_end("jobs", 0, 8);
     let mut consumer = ShareConsumer::new(mirror.client(), "g", "jobs");
-    assert_eq!(consumer.fetch(500), [(3, 7, 1)], "{DATA_LOSS}");
+    assert_eq!(consumer.fetch(500), [(3, 7, 1)]);
     assert_eq!(consumer.acknowledge(3, 7, &[ACCEPT]), 0);
 
     // The source begins an epoch while the share partition stays loaded.
@@ -103,7 +103,7 @@ fn state_of_an_earlier_release_is_rewound_only_for_a_later_crash_of_the_mirror()
         mirror.start_again();
         mirror.wait_end("jobs", 0, 8);
         let mut consumer = ShareConsumer::new(mirror.client(), "g", "jobs");
-        assert_eq!(consumer.fetch(500)[0].0, first, "{DATA_LOSS}");
+        assert_eq!(consumer.fetch(500)[0].0, first);
         assert_eq!(consumer.acknowledge(first, first.max(6), &[ACCEPT]), 0);
     }
 }
@@ -180,7 +180,7 @@ fn after_a_promotion_a_share_group_resumes_at_its_first_unfinished_record_and_a_
         assert_eq!((consumer.acknowledge(0, 3, &[ACCEPT]), consumer.acknowledge(5, 9, &[ACCEPT])), (0, 0));
     });
     stop(&mirror, "promote");
-    assert_eq!(first_job(&mirror, "g"), Some(4), "{DATA_LOSS}");
+    assert_eq!(first_job(&mirror, "g"), Some(4));
     as_member(&mirror, "new", |consumer| {
         mirror.until("a start offset", || {
             assert_eq!(consumer.poll(10).acquired_records, []);
@@ -201,7 +201,7 @@ fn a_copied_start_offset_follows_the_source_across_a_restart_and_holds_after_a_f
     mirror.wait_end("jobs", 0, 10);
     source.kill();
     stop(&mirror, "failover");
-    assert_eq!(first_job(&mirror, "g"), Some(2), "{DATA_LOSS}");
+    assert_eq!(first_job(&mirror, "g"), Some(2));
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_start_offset_beyond_the_copied_records_skips_none_of_those_that_follow_the_
     source.kill();
     stop(&mirror, "failover");
     let offset = requests::produce(&mut mirror.client(), "jobs", 0, &numbered(10, 1));
-    assert!(first_job(&mirror, "g").is_some_and(|first| first <= offset), "{DATA_LOSS}");
+    assert!(first_job(&mirror, "g").is_some_and(|first| first <= offset));
 }
 
 #[test]
@@ -222,7 +222,7 @@ fn a_share_group_without_a_start_offset_at_the_source_starts_at_the_beginning_un
     share_consumer::set(&mut mirror.client(), "tuned", "share.auto.offset.reset", "latest");
     mirror.create_mirror(source.address(), "jobs");
     stop(&mirror, "promote");
-    assert_eq!(first_job(&mirror, "g"), Some(0), "{DATA_LOSS}");
+    assert_eq!(first_job(&mirror, "g"), Some(0));
     assert_eq!(start_offset(&mirror, "tuned"), None);
 }
 
@@ -245,7 +245,7 @@ fn a_share_group_starts_at_the_beginning_if_the_source_denies_or_lacks_the_reque
         edit(&proxy);
         mirror.create_mirror(proxy.address(), "jobs");
         stop(&mirror, "promote");
-        assert_eq!(first_job(&mirror, "g"), Some(0), "{DATA_LOSS}");
+        assert_eq!(first_job(&mirror, "g"), Some(0));
     }
 }
 
@@ -294,7 +294,7 @@ fn a_failback_replaces_the_start_offsets_that_the_former_source_has_kept() {
     primary.wait_end("jobs", 0, 11);
     primary.alter(&request("promote"));
     primary.wait_state("jobs", "stopped");
-    assert_eq!(first_job(&primary, "g"), Some(2), "{DATA_LOSS}");
+    assert_eq!(first_job(&primary, "g"), Some(2));
 }
 
 #[test]

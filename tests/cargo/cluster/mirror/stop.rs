@@ -6,7 +6,7 @@ use jackdaw_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeade
 use jackdaw_protocol::messages::{FetchRequest, OffsetForLeaderEpochRequest, ResponseError};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::transactions::{self, COMMITTED};
-use jackdaw_test_support::{Broker, DATA_LOSS, PATIENCE, requests};
+use jackdaw_test_support::{Broker, PATIENCE, requests};
 
 use super::proxy::Proxy;
 use super::records::mirror_of;
@@ -73,7 +73,7 @@ fn a_local_producer_with_the_id_of_a_mirrored_one_is_not_taken_for_it() {
     mirror.start_again();
     let mut client = mirror.client();
     // The abort marker and the reset have offsets 2 and 3.
-    assert_eq!(requests::produce(&mut client, TOPIC, 0, &idempotent("local")), 4, "{DATA_LOSS}");
+    assert_eq!(requests::produce(&mut client, TOPIC, 0, &idempotent("local")), 4);
     assert_eq!(transactions::write(&mut client, TOPIC, 8, 0, "in a lower producer epoch"), 0);
     assert_eq!(transactions::end(&mut client, TOPIC, 8, true), 0);
     let committed = transactions::fetch(&mut client, 12, TOPIC, COMMITTED, 0, 1 << 20);
@@ -87,7 +87,7 @@ fn the_marker_of_a_local_transaction_is_acknowledged_and_not_appended() {
     assert_eq!(transactions::end(&mut mirror.client(), TOPIC, 7, false), 0);
     source.change(|log| log.batches.push(ten(10, 0)));
     mirror.wait_end(TOPIC, 0, 20);
-    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
 }
 
 #[test]
@@ -116,5 +116,5 @@ fn a_fetch_response_that_arrives_after_the_failover_is_discarded() {
     drop(release);
     requests::produce(&mut client, "t2", 0, &Batch::of(["late"]));
     mirror.wait_end("t2", 0, 2);
-    assert_eq!(requests::produce(&mut mirror.client(), TOPIC, 0, &Batch::of(["local"])), 2, "{DATA_LOSS}");
+    assert_eq!(requests::produce(&mut mirror.client(), TOPIC, 0, &Batch::of(["local"])), 2);
 }

@@ -5,7 +5,7 @@ use jackdaw_protocol::messages::describe_configs_request::DescribeConfigsResourc
 use jackdaw_protocol::messages::{DescribeConfigsRequest, DescribeTieringRequest};
 use jackdaw_protocol::records::EndTransactionMarker;
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::{Broker, Client, DATA_LOSS, requests};
+use jackdaw_test_support::{Broker, Client, requests};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 
 use super::scripted::{Scripted, SourceLog, TOPIC, batches_from, fetch, stored, ten};
@@ -169,7 +169,7 @@ fn diverge_and_rewind(source: &Scripted, mirror: &Broker, offset: i64) -> String
     let cause = mirror.wait_state(TOPIC, "failed").cause.unwrap().to_string();
     mirror.until("the rewind", || (mirror.try_alter(&request("rewind")).error_code == 0).then_some(()));
     mirror.wait_end(TOPIC, 0, offset + 10);
-    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches(), "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut mirror.client(), 0), source.batches());
     cause
 }
 
@@ -203,7 +203,7 @@ fn a_leader_that_lacks_the_marker_of_a_tiered_transaction_copies_it_from_the_sou
     cluster.until("the new leader's copy", || {
         (fetch(&mut cluster.client(follower), 1).last_stable_offset == 5).then_some(())
     });
-    assert_eq!(batches_from(&mut cluster.client(follower), 1), source.batches()[1..], "{DATA_LOSS}");
+    assert_eq!(batches_from(&mut cluster.client(follower), 1), source.batches()[1..]);
     assert_eq!(read(&mut cluster.client(follower), TOPIC, 0, 0..1).len(), 1);
 }
 
@@ -264,6 +264,6 @@ fn a_log_start_offset_that_lost_files_have_raised_deletes_no_tiered_record() {
         mirror.start_again();
     }
     for offset in 20..23 {
-        assert!(remote_bytes_after(&mirror, offset..offset + 1) > before, "{DATA_LOSS}");
+        assert!(remote_bytes_after(&mirror, offset..offset + 1) > before);
     }
 }

@@ -115,7 +115,7 @@ fn pipelined_batches_keep_their_order_around_rejected_ones() {
         accepted.extend((response.error_code == 0).then(|| (response.base_offset, value.clone())));
     }
     let stored = requests::read_all(&mut client, "orders", 0).into_iter();
-    assert_eq!(Vec::from_iter(stored.map(|it| (it.offset, it.value.unwrap().to_vec()))), accepted, "[DATA_LOSS]");
+    assert_eq!(Vec::from_iter(stored.map(|it| (it.offset, it.value.unwrap().to_vec()))), accepted);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Broker, DATA_LOSS, commands, requests};
+use jackdaw_test_support::{Broker, commands, requests};
 use jackdaw_tiered::copy_marker::{CopyMarker, Origin};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 use rustix::process::Signal;
@@ -33,7 +33,7 @@ fn is_fenced(broker: &Broker) -> bool {
 
 fn assert_only_the_copy_is_fenced(live: &Broker, copy: &Broker) {
     until("one of them to be fenced", || (is_fenced(copy) || is_fenced(live)).then_some(()));
-    assert!(!is_fenced(live), "{DATA_LOSS} the copy has fenced the original");
+    assert!(!is_fenced(live), "the copy has fenced the original");
     tiered_topic(&mut live.client(), "afterwards", 30);
 }
 
@@ -84,7 +84,7 @@ fn a_snapshot_is_fenced_by_uploads_that_no_checkpoint_lists() {
     live.kill();
     let copy = options(&bucket).set("remote.log.sweep.grace.ms", 10).data_dir(disk.path()).start();
     copy.wait_for("its verdict", || is_fenced(&copy) || copy.said().contains("deleted unused objects"));
-    assert!(is_fenced(&copy), "{DATA_LOSS} the copy has swept the bucket");
+    assert!(is_fenced(&copy), "the copy has swept the bucket");
     live.start_again();
     assert_only_the_copy_is_fenced(&live, &copy);
     assert_history(&mut live.client(), "later", 0, 0..30);
@@ -215,7 +215,7 @@ fn a_backup_with_a_shorter_retention_deletes_nothing_until_it_is_confirmed() {
     for topic in ["first", "second"] {
         tiered_topic(&mut copy.client(), topic, 30);
     }
-    assert_eq!(log_start(&copy), 0, "{DATA_LOSS}");
+    assert_eq!(log_start(&copy), 0);
     assert_history(&mut copy.client(), "orders", 0, 0..30);
 
     jackdaw(&copy, &["cluster", "confirm-restore", "--yes"]);

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use jackdaw_test_support::broker::{binary, repository};
 use jackdaw_test_support::registry::{Registry, avro};
-use jackdaw_test_support::{DATA_LOSS, commands, requests};
+use jackdaw_test_support::{commands, requests};
 use jackdaw_tiered::mock::{MockS3, Op};
 use jackdaw_tiered::store_settings;
 use tempfile::TempDir;
@@ -62,7 +62,7 @@ fn a_drill_serves_everything_and_sends_no_write_whatever_its_operator_does() {
     drill.start_again();
     assert!(jackdaw(&drill, &["cluster", "status"]).contains("restore drill"));
     assert!(drill.stop().success());
-    assert_eq!(writes(), before, "{DATA_LOSS}");
+    assert_eq!(writes(), before);
 }
 
 #[test]

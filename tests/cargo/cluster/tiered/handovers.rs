@@ -6,7 +6,7 @@ use std::process::Command;
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::commands::{self, Ended};
 use jackdaw_test_support::registry::{LISTENER, Registry, avro};
-use jackdaw_test_support::{Broker, DATA_LOSS, Options, requests};
+use jackdaw_test_support::{Broker, Options, requests};
 use jackdaw_tiered::mock::MockS3;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -96,8 +96,8 @@ fn assert_is_restored(mut live: Broker, bucket: &Bucket) {
     live.kill();
     let (new, _dir) = restored(bucket, options(bucket), SAVED);
     assert_history(&mut new.client(), SAVED, 0, 0..20);
-    assert_eq!(committed(&mut new.client(), "readers")[0].1, 5, "{DATA_LOSS}");
-    assert_eq!(Registry::of(&new.said()).schema(2), Ok(avro("Second")), "{DATA_LOSS}");
+    assert_eq!(committed(&mut new.client(), "readers")[0].1, 5);
+    assert_eq!(Registry::of(&new.said()).schema(2), Ok(avro("Second")));
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_cluster_that_was_restored_from_a_copy_does_not_claim_the_live_bucket() {
     assert!(plain_restore(&copy, dir.path(), &["--yes", "--override", &stale]).expect(2).err.contains(&stale));
     let (mistaken, _dir) = restored(&copy, options(&bucket), SAVED);
     mistaken.wait_for_log("the bucket belongs to another cluster");
-    assert_eq!(owners(&bucket), 1, "{DATA_LOSS}");
+    assert_eq!(owners(&bucket), 1);
     extend(&live, &bucket, 10..20);
 }
 
@@ -177,7 +177,7 @@ fn undo_by_hand(is_started: bool) {
         mistaken.kill();
     }
     std::fs::remove_file(bucket.cluster_dir().join("owners/0000000001")).unwrap();
-    assert_eq!(wait_restorable(&bucket, "anything", |_| true)["owner"], 0, "{DATA_LOSS}");
+    assert_eq!(wait_restorable(&bucket, "anything", |_| true)["owner"], 0);
     let live = options(&bucket).data_dir(live.data_dir()).start();
     wait_restorable(&bucket, "the last owner number", |it| it["owner"] == if is_started { 2 } else { 0 });
     assert_is_restored(live, &bucket);
@@ -211,7 +211,7 @@ fn a_second_attempt_requires_a_choice_and_reuses_no_schema_id() {
     assert!(error.contains(&format!("--checkpoint {newest} (20 offsets")) && error.contains("(12 offsets"), "{error}");
     restore(&bucket, dir.path(), &["--yes", "--checkpoint", &newest]).expect(0);
     let second = options(&bucket).data_dir(dir.path()).start();
-    assert_eq!(wait_served(&mut second.client(), SAVED), 20, "{DATA_LOSS}");
+    assert_eq!(wait_served(&mut second.client(), SAVED), 20);
     assert!(Registry::of(&second.said()).register("new", &avro("New")).unwrap() > used + 1_000_000);
 }
 

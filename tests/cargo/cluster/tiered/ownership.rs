@@ -5,7 +5,7 @@ use std::process::Command;
 
 use jackdaw_protocol::messages::DescribeTieringRequest;
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Broker, Client, DATA_LOSS, commands, requests};
+use jackdaw_test_support::{Broker, Client, commands, requests};
 use jackdaw_tiered::mock::{Fault, MockS3, Op};
 use tempfile::TempDir;
 
@@ -18,7 +18,7 @@ use super::support::{
 /// Waits until an upload of `orders` has failed, and returns the error. Fails if one is committed instead.
 fn upload_error(client: &mut Client) -> String {
     until("an upload to fail", || {
-        assert!(listed(client, "orders", 0, LATEST_TIERED).offset < 0, "{DATA_LOSS} an upload counts without a claim");
+        assert!(listed(client, "orders", 0, LATEST_TIERED).offset < 0, "an upload counts without a claim");
         let response = client.call(0, &DescribeTieringRequest::default());
         let topic = response.topics.iter().find(|topic| topic.name.as_str() == "orders")?;
         topic.partitions.first()?.error.as_ref().map(ToString::to_string)
@@ -218,7 +218,7 @@ fn a_restore_skips_the_higher_checkpoints_of_an_abandoned_cluster_with_the_same_
 
     let summary = wait_restorable(&bucket, "anything", |_| true);
     assert_eq!(summary["checkpoints"].as_array().unwrap().last().unwrap()["checkpoint"], highest);
-    assert!(end_offset(&summary, "orders") >= Some(15), "{DATA_LOSS} {summary}");
+    assert!(end_offset(&summary, "orders") >= Some(15), "{summary}");
     let selected = restore(&bucket, Path::new("unused"), &["--dry-run", "--checkpoint", highest]).expect(0);
     assert!(selected.out.contains("whose data was abandoned"));
 

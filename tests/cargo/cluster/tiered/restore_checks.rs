@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Broker, DATA_LOSS, commands, requests};
+use jackdaw_test_support::{Broker, commands, requests};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -143,7 +143,7 @@ fn the_retention_of_the_brokers_is_restored_and_not_that_of_a_dedicated_controll
     wait_served(&mut new.client(), "orders");
     jackdaw(&new, &["cluster", "confirm-restore", "--yes"]);
     new.wait_for_log("deleted unused objects");
-    assert_eq!(listed(&mut new.client(), "orders", 0, EARLIEST).offset, 0, "{DATA_LOSS}");
+    assert_eq!(listed(&mut new.client(), "orders", 0, EARLIEST).offset, 0);
     assert_history(&mut new.client(), "orders", 0, 0..15);
 }
 
@@ -164,8 +164,8 @@ fn a_restored_cluster_deletes_nothing_until_the_restore_is_confirmed() {
     wait_served(client, "orders");
     fill(client, "orders", 0, end..100);
     wait_restorable(&bucket, "new records", |it| end_offset(it, "orders") >= Some(85));
-    assert_eq!(listed(client, "orders", 0, EARLIEST).offset, 0, "{DATA_LOSS}");
-    assert!(before.iter().all(|object| object.exists()), "{DATA_LOSS}");
+    assert_eq!(listed(client, "orders", 0, EARLIEST).offset, 0);
+    assert!(before.iter().all(|object| object.exists()));
 
     let first = objects(&bucket, "segment").remove(0);
     assert!(jackdaw(&new, &["cluster", "confirm-restore", "--yes"]).contains("confirmed"));
@@ -221,7 +221,7 @@ fn an_earlier_checkpoint_restores_a_deleted_topic_with_its_group_offsets() {
 
     restore(&bucket, dir.path(), &["--yes", "--checkpoint", earlier["checkpoint"].as_str().unwrap()]).expect(0);
     let new = options(&bucket).data_dir(dir.path()).start();
-    assert!(committed(&mut new.client(), "readers").contains(&("orders".to_owned(), 7, String::new())), "{DATA_LOSS}");
+    assert!(committed(&mut new.client(), "readers").contains(&("orders".to_owned(), 7, String::new())));
 }
 
 /// Loses a cluster whose group `readers` has committed offset 30 of `orders`, which is beyond the tiered end.
@@ -261,7 +261,7 @@ fn a_second_restore_does_not_bring_back_offsets_beyond_the_end_of_the_first() {
     wait_restorable(&bucket, "the new records", |it| end_offset(it, "orders") >= Some(45));
     second.kill();
     let (third, _third_dir) = restored(&bucket, options(&bucket), "orders");
-    assert_eq!(committed(&mut third.client(), "readers")[0].1, 20, "{DATA_LOSS}");
+    assert_eq!(committed(&mut third.client(), "readers")[0].1, 20);
 }
 
 #[test]
@@ -301,7 +301,7 @@ fn a_share_group_gets_the_restored_records_also_after_the_confirmation() {
     let consume =
         |group, topic| attempt(&new, &["consume", topic, "--share-group", group, "-n", "1", "--exit"]).expect(0);
     let consumed = consume("workers", "orders");
-    assert!(consumed.out.starts_with("record 0 "), "{DATA_LOSS}: {}", consumed.err);
+    assert!(consumed.out.starts_with("record 0 "), "{}", consumed.err);
     assert!(!consumed.err.contains("starts at the end"), "{}", consumed.err);
 
     // Kafka's default applies with a group's own setting, in a new topic, and once the operator has ended the replay.

@@ -32,7 +32,7 @@ fn each_restore_keeps_the_ids_and_skips_those_that_clients_may_know() {
     for (versions, name) in [(3, "Third"), (4, "Fourth")] {
         let (new, _dir) = restored(&bucket, options(&bucket), "_schemas");
         let registry = Registry::of(&new.said());
-        assert_eq!([registry.schema(1), registry.schema(2)], [Ok(avro("Deleted")), Ok(avro("Live"))], "[DATA_LOSS]");
+        assert_eq!([registry.schema(1), registry.schema(2)], [Ok(avro("Deleted")), Ok(avro("Live"))]);
         assert_eq!(registry.call("GET /subjects/deleted/versions"), Err(40401));
         let id = registry.register(name, &avro(name)).unwrap();
         assert!(id > highest + 1_000_000, "{id} after {highest}");

@@ -10,7 +10,7 @@ use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::broker::{binary, repository};
 use jackdaw_test_support::scrape::Scrape;
-use jackdaw_test_support::{ClusterOptions, DATA_LOSS, Options, commands, ports, requests};
+use jackdaw_test_support::{ClusterOptions, Options, commands, ports, requests};
 use jackdaw_tiered::{EndState, Error, NewSegment, ObjectId, PartitionId, Remote, Store, StoreConfig, View};
 use tempfile::TempDir;
 use uuid::Uuid;
@@ -113,7 +113,7 @@ async fn check_multipart_object(store: Store) {
         read.extend_from_slice(&records.bytes);
         offset = records.next_offset;
     }
-    assert!(read == data, "{DATA_LOSS} the object differs from what was uploaded");
+    assert!(read == data, "the object differs from what was uploaded");
 
     let listed = remote.store().list(&partition.dir()).await.unwrap();
     assert_eq!(listed.iter().map(|it| it.key.clone()).collect::<Vec<_>>(), remote.reachable(view).await.unwrap());
@@ -206,9 +206,9 @@ fn check_diskless_table_is_restored(store: &StoreConfig) {
     [1, 2].into_iter().for_each(|id| cluster.start_node(id));
     cluster.wait_isr("table", 0, &[1, 2]);
     let client = &mut cluster.client(cluster.leader("table", 0));
-    assert_eq!(wait_served(client, "table"), last + 1, "{DATA_LOSS}");
+    assert_eq!(wait_served(client, "table"), last + 1);
     let records = read(client, "table", 0, 0..last + 1);
     let latest: BTreeMap<_, _> = records.iter().map(|it| (&it.key, it)).collect();
     let values: Vec<_> = latest.values().filter(|it| it.value.is_some()).map(|it| (it.offset, it.text())).collect();
-    assert_eq!(values, [(1, "kept"), (last, "new")], "{DATA_LOSS}");
+    assert_eq!(values, [(1, "kept"), (last, "new")]);
 }

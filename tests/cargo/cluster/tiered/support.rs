@@ -4,11 +4,10 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use jackdaw_protocol::messages::ResponseError;
 use jackdaw_test_support::batch::{self, Batch, Record};
 use jackdaw_test_support::messages::MetadataRequest;
 use jackdaw_test_support::messages::list_offsets_response::ListOffsetsPartitionResponse;
-use jackdaw_test_support::{Client, ClusterOptions, DATA_LOSS, Options, PATIENCE, requests};
+use jackdaw_test_support::{Client, ClusterOptions, Options, PATIENCE, requests};
 use jackdaw_tiered::mock::MockS3;
 use tempfile::TempDir;
 
@@ -162,9 +161,7 @@ pub(crate) fn read(client: &mut Client, topic: &str, partition: i32, offsets: Ra
         let records = until(&format!("records of {topic}-{partition} at {next}"), || {
             let response = client.call(requests::FETCH, &requests::fetch_request(topic, partition, next, 500, 1));
             let error = response.responses[0].partitions[0].error_code;
-            // Without the code, the runner would retry a lost segment as a flaky test.
-            let code = if error == ResponseError::NotLeaderOrFollower.code() { "" } else { DATA_LOSS };
-            assert_eq!(error, 0, "{code} cannot fetch {topic}-{partition} at {next}");
+            assert_eq!(error, 0, "cannot fetch {topic}-{partition} at {next}");
             Some(batch::read(requests::fetched(&response))).filter(|records| !records.is_empty())
         });
         let wanted = next..offsets.end;
@@ -179,7 +176,7 @@ pub(crate) fn assert_history(client: &mut Client, topic: &str, partition: i32, o
     let records = read(client, topic, partition, offsets.clone());
     let found: Vec<_> = records.iter().map(|it| (it.offset, it.timestamp, it.text().to_owned())).collect();
     let expected: Vec<_> = offsets.map(|offset| (offset, timestamp(offset), value(offset))).collect();
-    assert_eq!(found, expected, "{DATA_LOSS} {topic}-{partition}");
+    assert_eq!(found, expected, "{topic}-{partition}");
 }
 
 /// Waits until the metadata lists this broker.

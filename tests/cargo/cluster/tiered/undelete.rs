@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use jackdaw_test_support::broker::binary;
-use jackdaw_test_support::{Broker, DATA_LOSS, Options, commands, requests};
+use jackdaw_test_support::{Broker, Options, commands, requests};
 use serde_json::Value;
 
 use super::restore::{attempt, end_offset, jackdaw, options, restored, wait_restorable, wait_served};
@@ -69,7 +69,7 @@ fn start_with_deleted(bucket: &Bucket, configs: &[(&str, &str)]) -> Broker {
 /// Checks that the topic has all records up to `end`, uploads further ones, and that the bucket keeps both.
 fn assert_continues(bucket: &Bucket, mut broker: Broker, topic: &str, end: i64) {
     let client = &mut broker.client();
-    assert_eq!(wait_served(client, topic), end, "{DATA_LOSS}");
+    assert_eq!(wait_served(client, topic), end);
     fill(client, topic, 0, end..75);
     wait_uploaded(bucket, topic, 60);
     wait_swept(bucket, &broker);
@@ -167,7 +167,7 @@ fn the_objects_are_deleted_when_the_topic_expires() {
         let bucket = Bucket::new();
         let (broker, topics) = (start_with_deleted(&bucket, configs), bucket.cluster_dir().join("topics"));
         wait_swept(&bucket, &broker);
-        assert!(has_objects(&bucket, &topics), "{DATA_LOSS}");
+        assert!(has_objects(&bucket, &topics));
         jackdaw(&broker, &["config", "set", "--all-brokers", "log.discarded.retention.ms=1", "--yes"]);
         until("the objects to be deleted", || (!has_objects(&bucket, &topics)).then_some(()));
     }

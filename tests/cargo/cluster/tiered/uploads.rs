@@ -382,7 +382,7 @@ fn retention_downloads_no_page_that_it_has_not_reached() {
     for kept in [510, 100] {
         requests::alter_topic(&mut client, "t", &[("retention.bytes", &(kept * batch.bytes().len()).to_string())]);
         let start = 520 - kept as i64;
-        assert_eq!(wait_log_start(&mut client, start), start, "[DATA_LOSS]");
+        assert_eq!(wait_log_start(&mut client, start), start);
         s3.heal();
     }
 }

@@ -222,5 +222,5 @@ fn lost_segment_is_not_taken_for_a_gap_of_compaction() {
     drop((log, dir));
     let files = data_files(&partition_path(temp.path()));
     std::fs::remove_file(&files[files.len() - 2]).unwrap();
-    assert!(open(temp.path(), &compacted()).has_quarantined_logs(), "[DATA_LOSS]");
+    assert!(open(temp.path(), &compacted()).has_quarantined_logs());
 }

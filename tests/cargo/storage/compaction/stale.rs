@@ -28,6 +28,6 @@ fn stale_segments_within_a_merged_one_hide_no_record() {
     assert!(!stale.is_empty());
     stale.iter().for_each(|(bytes, path)| std::fs::write(path, bytes).unwrap());
     let dir = open(temp.path(), &compacted());
-    assert_eq!(short(&only_log(&dir)), expected, "[DATA_LOSS]");
+    assert_eq!(short(&only_log(&dir)), expected);
     assert_eq!(dir.discarded().len(), 1);
 }

@@ -44,7 +44,7 @@ fn records_of_a_lost_directory_or_segment_are_set_aside() {
         drop(journaled(temp.path()));
         lose(&partition_path(temp.path()));
         let dir = open(temp.path(), &LogConfig::default());
-        assert_eq!(all_kept(&dir), expected(JOURNALED), "[DATA_LOSS]");
+        assert_eq!(all_kept(&dir), expected(JOURNALED));
         let mut entries = dir.discarded();
         entries.sort_by_key(|kept| kept.entry.first_offset);
         let ranges = Vec::from_iter(entries.iter().map(|kept| kept.entry.kept_from..kept.entry.end_offset));
@@ -69,8 +69,8 @@ fn a_power_failure_during_that_startup_loses_neither_the_records_nor_the_report(
             let after = fast_temp();
             disk.materialize(after.path(), &mut StdRng::seed_from_u64(seed));
             let dir = open(after.path(), &LogConfig::default());
-            assert_eq!(all_kept(&dir), expected(JOURNALED), "[DATA_LOSS] after {operations} operations");
-            assert!(dir.has_lost_log(TOPIC, 0), "[DATA_LOSS] not reported after {operations} operations");
+            assert_eq!(all_kept(&dir), expected(JOURNALED), "after {operations} operations");
+            assert!(dir.has_lost_log(TOPIC, 0), "not reported after {operations} operations");
         }
         if !disk.is_off() {
             break;
@@ -115,8 +115,8 @@ fn a_deleted_log_does_not_hide_the_loss_of_its_successor() {
     drop(journaled_in(dir));
     std::fs::remove_dir_all(partition_path(temp.path())).unwrap();
     let dir = open(temp.path(), &LogConfig::default());
-    assert_eq!(all_kept(&dir), expected(JOURNALED), "[DATA_LOSS]");
-    assert!(dir.has_lost_log(TOPIC, 0), "[DATA_LOSS] it is not reported");
+    assert_eq!(all_kept(&dir), expected(JOURNALED));
+    assert!(dir.has_lost_log(TOPIC, 0), "it is not reported");
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn records_below_the_log_start_offset_are_set_aside_once() {
         let kept = only_entry(&dir);
         let (entry, end) = (&kept.entry, start.min(20));
         assert_eq!((entry.reason.name(), entry.kept_from, entry.end_offset), ("restored", backup_start, end));
-        assert_eq!(in_files(&dir, &kept).split_off(&backup_start), expected(backup_start..end), "[DATA_LOSS]");
+        assert_eq!(in_files(&dir, &kept).split_off(&backup_start), expected(backup_start..end));
         let log = only_log(&dir);
         assert_eq!(log.quarantine().is_some(), start > 20, "whether it ends below its recovery point");
         assert_eq!((log.log_start_offset(), BTreeMap::from_iter(read_all(&log))), (end, expected(start..20)));
@@ -65,7 +65,7 @@ fn a_shutdown_corrects_the_start_in_the_partitions_directory() {
 #[test]
 fn a_backup_that_is_copied_over_its_original_counts_too() {
     let temp = fast_temp();
-    assert_eq!(all_kept(&restore_after(|_| {}, temp.path(), 0, 12)), expected(0..12), "[DATA_LOSS]");
+    assert_eq!(all_kept(&restore_after(|_| {}, temp.path(), 0, 12)), expected(0..12));
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_backup_that_becomes_a_stray_keeps_all_its_segments() {
     let temp = fast_temp();
     let dir = restore(temp.path(), 0, 12);
     let stray = dir.set_aside(&only_log(&dir)).unwrap();
-    assert_eq!(data_files(&stray).len(), 4, "[DATA_LOSS]");
+    assert_eq!(data_files(&stray).len(), 4);
 }
 
 #[test]

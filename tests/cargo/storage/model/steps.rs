@@ -382,7 +382,7 @@ impl Model {
             .flat_map(|kept| data_files(&dir.path().join(&*kept.name)))
             .flat_map(|file| bytes_of(&file))
             .collect();
-        assert!(kept.ends_with(&removed), "[DATA_LOSS] the truncated batches are not set aside");
+        assert!(kept.ends_with(&removed), "the truncated batches are not set aside");
         self.cut_to(to);
     }
 

@@ -11,7 +11,6 @@ use kafka_protocol::messages::{MetadataRequest, ProduceRequest};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::DATA_LOSS;
 use crate::batch::{Batch, Record};
 use crate::cluster::Cluster;
 use crate::requests::{self, PRODUCE};
@@ -191,24 +190,20 @@ impl Ledger {
         let partition = self.partition;
         let number = |record: &Record| record.text().split(' ').next().unwrap().parse::<u64>().unwrap();
         for pair in records.windows(2) {
-            assert_eq!(pair[0].offset + 1, pair[1].offset, "{DATA_LOSS} partition {partition} has a gap");
+            assert_eq!(pair[0].offset + 1, pair[1].offset, "partition {partition} has a gap");
             assert!(
                 number(&pair[0]) < number(&pair[1]),
-                "{DATA_LOSS} partition {partition}: out of order, or twice, at {:?}",
+                "partition {partition}: out of order, or twice, at {:?}",
                 pair[1]
             );
         }
         let found: Records = records.iter().map(|record| self.entry(number(record), record.offset)).collect();
         if let Err(lost) = ledger::expect_none(self.acknowledged.difference(&found)) {
-            panic!("{DATA_LOSS} acknowledged records are missing or at other offsets: {lost}");
+            panic!("acknowledged records are missing or at other offsets: {lost}");
         }
         if self.id.is_some() {
             // Every number was sent again until it was acknowledged, in order: no hole can be left below the last.
-            assert_eq!(
-                found.len() as u64,
-                found.last().map_or(0, |last| last.key + 1),
-                "{DATA_LOSS} partition {partition}"
-            );
+            assert_eq!(found.len() as u64, found.last().map_or(0, |last| last.key + 1), "partition {partition}");
         }
     }
 }

@@ -53,6 +53,3 @@ pub use kafka_protocol::messages;
 pub use ledger::{Ledger, Over};
 pub use medium::Medium;
 pub use wire::Client;
-
-/// Marks a failure message that reports lost, corrupt or duplicated records. `tests/run` never retries such a test.
-pub const DATA_LOSS: &str = "[DATA_LOSS]";

@@ -10,7 +10,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use jackdaw_chaos::external::{ChaosClient, DATA_LOSS, attempt};
+use jackdaw_chaos::external::{ChaosClient, attempt};
 use jackdaw_client::topics::NewTopic;
 use jackdaw_client::{Client, ClientError, ClientSecurity, Connection, Topic, topic_name};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
@@ -166,7 +166,7 @@ async fn pipeline(mut client: ChaosClient, is_stopping: Rc<Cell<bool>>) -> Optio
             Ok(None)
         });
         if let Some(finding) = finding.await {
-            return Some(format!("{DATA_LOSS} batch {oldest} of producer {id} in {PIPELINED}-0 {finding}"));
+            return Some(format!("batch {oldest} of producer {id} in {PIPELINED}-0 {finding}"));
         }
     }
     None

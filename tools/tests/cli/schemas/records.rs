@@ -107,7 +107,7 @@ fn no_group_passes_a_record_whose_schema_could_not_be_fetched() {
         for _ in 0..6 {
             assert_eq!(it.says(&format!("{consume} --schema-registry {}/wrong", it.url), 1, "404").out, "");
         }
-        assert_eq!(it.ok(consume), rest, "{}", jackdaw_test_support::DATA_LOSS);
+        assert_eq!(it.ok(consume), rest);
     }
 }
 

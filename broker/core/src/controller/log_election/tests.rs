@@ -124,7 +124,7 @@ fn the_latest_epoch_and_then_the_largest_end_offset_leads() {
             assert_eq!(scene.leader_at(0), None);
             scene.start(broker, state);
         }
-        assert_eq!(scene.leader_at(0), Some(leader), "[DATA_LOSS] {logs:?}");
+        assert_eq!(scene.leader_at(0), Some(leader), "{logs:?}");
         assert!(!scene.partition().is_recovering(), "it is not counted as an unclean election");
         assert!(scene.partition().last_known_elr().is_empty());
     }
@@ -282,7 +282,7 @@ fn an_unregistered_replica_is_awaited() {
     let mut scene = Scene::recovered(&[1, 2, 3]);
     scene.commit(&[Record::BrokerUnregistered { broker: 3 }]);
     (1..=2).for_each(|broker| scene.start(broker, log(0, 1)));
-    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+    assert_eq!(scene.leader_at(0), None);
 }
 
 #[test]
@@ -291,7 +291,7 @@ fn a_replica_that_needs_an_operator_does_not_use_up_the_wait() {
     scene.start(1, log(0, 1));
     assert_eq!(scene.leader_at(0), None);
     scene.start(2, log(0, 10));
-    assert_eq!(scene.leader_at(2 * RECOVERY_WAIT), None, "[DATA_LOSS]");
+    assert_eq!(scene.leader_at(2 * RECOVERY_WAIT), None);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn an_empty_log_is_not_elected_in_place_of_a_corrupt_one() {
     scene.cluster.configure("t", UNCLEAN, "true");
     scene.start(2, Corrupt(end(0, 199)));
     scene.start(3, EMPTY);
-    assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None; 2], "[DATA_LOSS]");
+    assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None; 2]);
     assert_eq!(scene.elect_now(None), Ok(2));
 }
 
@@ -308,7 +308,7 @@ fn an_empty_log_is_not_elected_in_place_of_a_corrupt_one() {
 fn after_a_recovery_an_empty_log_leads_neither_by_timeout_nor_after_it_was_missing() {
     let mut scene = Scene::recovered(&[1, 2, 3]);
     scene.start(1, EMPTY);
-    assert_eq!([0, RECOVERY_WAIT].map(|now| scene.leader_at(now)), [None; 2], "[DATA_LOSS]");
+    assert_eq!([0, RECOVERY_WAIT].map(|now| scene.leader_at(now)), [None; 2]);
 
     let mut scene = Scene::recovered(&[1, 2, 3]);
     (1..=3).for_each(|broker| scene.start(broker, Recreated));
@@ -317,7 +317,7 @@ fn after_a_recovery_an_empty_log_leads_neither_by_timeout_nor_after_it_was_missi
         scene.commit(&registered(broker, registration(broker, 50)));
         scene.report(broker, EMPTY);
     }
-    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+    assert_eq!(scene.leader_at(0), None);
 }
 
 #[test]
@@ -337,10 +337,10 @@ fn after_a_recovery_empty_disks_are_awaited_if_they_could_have_acknowledged_alon
     let mut scene = Scene::recovered(&[1, 2, 3]);
     scene.cluster.configure("t", "min.insync.replicas", "2");
     [(1, log(0, 5)), (2, Recreated), (3, Recreated)].into_iter().for_each(|(broker, state)| scene.start(broker, state));
-    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+    assert_eq!(scene.leader_at(0), None);
     scene.commit(&registered(2, registration(2, 50)));
     scene.report(2, EMPTY);
-    assert_eq!(scene.leader_at(1), None, "[DATA_LOSS] after another restart");
+    assert_eq!(scene.leader_at(1), None, "after another restart");
     let late = scene.elections.due(scene.cluster.image(), SETTINGS.recovery_wait, &SETTINGS);
     assert_eq!((late[0].leader, late[0].is_unclean), (1, true));
     scene.commit(&registered(3, registration(3, 51)));
@@ -356,7 +356,7 @@ fn a_partition_added_after_a_recovery_awaits_an_absent_replica_only_if_it_has_re
         let (id, leader_epoch) = (scene.id().0, scene.partition().leader_epoch);
         scene.commit(&[Record::PartitionsAdded { id, assignments: vec![vec![1, 2, 3], vec![2]] }]);
         let added = [1, 2].map(|index| scene.cluster.partition("t", index)).map(|it| (it.leader, it.leader_epoch));
-        assert_eq!(added, [(PartitionImage::NO_LEADER, leader_epoch), (2, leader_epoch)], "[DATA_LOSS]");
+        assert_eq!(added, [(PartitionImage::NO_LEADER, leader_epoch), (2, leader_epoch)]);
         for (broker, state) in [(1, EMPTY), (2, found)] {
             let report = Report { partition: (id, 1), leader_epoch, state };
             scene.elections.report(scene.cluster.image(), broker, broker.into(), &[report]).unwrap();
@@ -400,11 +400,11 @@ fn a_disk_that_was_missing_before_the_other_replicas_became_suspect_is_awaited()
     let state = PartitionState { elr: Vec::new(), last_known_elr: vec![1, 2, 3], ..scene.partition().state() };
     scene.commit(&[Record::PartitionChanged { id: scene.id().0, partition: 0, state }]);
     [(1, Recreated), (2, log(0, 5)), (3, log(0, 4))].into_iter().for_each(|(broker, state)| scene.start(broker, state));
-    assert_eq!(scene.elections.due(scene.cluster.image(), Duration::ZERO, &SETTINGS), [], "[DATA_LOSS]");
-    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+    assert_eq!(scene.elections.due(scene.cluster.image(), Duration::ZERO, &SETTINGS), []);
+    assert_eq!(scene.leader_at(0), None);
     scene.commit(&registered(1, registration(1, 50)));
     scene.report(1, EMPTY);
-    assert_eq!(scene.leader_at(0), None, "[DATA_LOSS] after another restart");
+    assert_eq!(scene.leader_at(0), None, "after another restart");
     assert_eq!(scene.elect_now(None), Ok(2));
 }
 
@@ -416,7 +416,7 @@ fn an_outdated_log_competes_only_in_the_election_of_an_operator() {
         scene.commit(&[Record::PartitionChanged { id: scene.id().0, partition: 0, state }]);
         let outdated = ReplicaState::Outdated(LogEnd { last_epoch: Some(0), end_offset });
         [(1, outdated), (2, log(0, 5)), (3, log(0, 4))].into_iter().for_each(|(broker, it)| scene.start(broker, it));
-        assert_eq!(scene.leader_at(0), None, "[DATA_LOSS]");
+        assert_eq!(scene.leader_at(0), None);
         assert_eq!(scene.elect_now(None), Ok(best));
     }
 }
@@ -429,7 +429,7 @@ fn replica_that_is_being_added_leads_only_if_the_operator_names_it() {
         PartitionState { replicas: vec![2, 1], adding: vec![2], removing: vec![1], ..scene.partition().state() };
     scene.commit(&[Record::PartitionChanged { id: scene.id().0, partition: 0, state }]);
     scene.start(2, EMPTY);
-    assert_eq!([0, 2 * UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None; 2], "[DATA_LOSS]");
+    assert_eq!([0, 2 * UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None; 2]);
     assert_eq!(scene.elect_now(None), Err(ElectError::NobodyEligible.into()));
     assert_eq!(scene.elect_now(Some(2)), Ok(2));
 }
@@ -470,7 +470,7 @@ fn unclean_setting_does_not_pass_over_a_running_eligible_replica() {
     scene.cluster.configure("t", UNCLEAN, "true");
     scene.start(3, log(0, 5));
     scene.commit(&[Record::BrokerUnfenced { broker: 1, epoch: scene.epoch(1), defaults: DEFAULTS }]);
-    assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None, None], "[DATA_LOSS]");
+    assert_eq!([0, UNCLEAN_WAIT].map(|now| scene.leader_at(now)), [None, None]);
     scene.report(1, log(0, 10));
     assert_eq!([0, 2].map(|later| scene.leader_at(UNCLEAN_WAIT + later)), [None, Some(1)]);
 }

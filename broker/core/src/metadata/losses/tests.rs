@@ -96,6 +96,6 @@ fn only_replica_that_returns_on_another_disk_is_uncertain() {
         let mut registration = registration(1, epoch);
         registration.dirs = vec![disk.to_owned()];
         registered(1, registration).iter().for_each(|record| catalog.apply(record).unwrap());
-        assert_eq!(last_uncertain_election(catalog.image(), id, 0).is_some(), is_uncertain, "[DATA_LOSS]");
+        assert_eq!(last_uncertain_election(catalog.image(), id, 0).is_some(), is_uncertain);
     }
 }

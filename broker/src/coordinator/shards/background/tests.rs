@@ -48,7 +48,7 @@ async fn a_hung_commit_delays_neither_the_metadata_nor_the_coordinators_on_other
     test.publish(vec![Record::LeaderEpochsRaised { id, epochs: vec![2, 2] }]).await;
     until("the healthy partition is loaded", || !groups.is_loading(&healthy)).await;
     groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit(&test, &healthy, "kept")).wait().await.unwrap();
-    assert!(groups.is_loading(&stuck), "[DATA_LOSS] loaded without the commit in flight");
+    assert!(groups.is_loading(&stuck), "loaded without the commit in flight");
 
     hang.resume();
     drop(late.await.unwrap());

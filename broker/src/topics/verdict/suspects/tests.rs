@@ -117,8 +117,8 @@ fn suspect_replica_stays_offline_until_the_cluster_no_longer_counts_on_it() {
         assert_eq!(node.topics.suspect_replicas(), [(ID, 0)]);
         node.register();
         assert_eq!(node.topics.image().topic("t").unwrap().partitions[0].leader, 1);
-        assert_eq!(node.log_end(), None, "[DATA_LOSS] it leads");
-        assert!(!node.has("t-0") || node.has("suspect-logs"), "[DATA_LOSS] the next startup would not know");
+        assert_eq!(node.log_end(), None, "it leads");
+        assert!(!node.has("t-0") || node.has("suspect-logs"), "the next startup would not know");
         node.commit(&[changed(&[1, 2], &[2], 9)]);
         assert_eq!((node.log_end(), node.topics.suspect_replicas()), (Some(end), vec![]));
         node.topics.stop();
@@ -156,7 +156,7 @@ fn withheld_log_is_deleted_with_its_topic_or_its_replica() {
 #[test]
 fn only_replica_serves_its_stray() {
     let node = Node::start(make_stray, changed(&[1], &[1], 1));
-    assert_eq!((node.log_end(), node.topics.suspect_replicas()), (Some(1), vec![]), "[DATA_LOSS]");
+    assert_eq!((node.log_end(), node.topics.suspect_replicas()), (Some(1), vec![]));
 }
 
 #[test]
@@ -174,10 +174,10 @@ fn replica_that_is_reassigned_back_takes_its_stray_only_if_no_replica_is_eligibl
 fn stray_is_not_superseded_by_the_isr_of_a_new_partition() {
     let node = Node::start(|_| {}, changed(&[2], &[2], 1));
     node.commit(&[changed(&[1, 2], &[1, 2], 2)]);
-    assert_eq!(node.log_end(), None, "[DATA_LOSS]");
+    assert_eq!(node.log_end(), None);
     node.commit(&[changed(&[1, 2], &[1], 3)]);
     node.topics.make_missing_logs();
-    assert_eq!(node.log_end(), Some(1), "[DATA_LOSS]");
+    assert_eq!(node.log_end(), Some(1));
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn stray_replaces_an_empty_log_that_an_earlier_release_created_beside_it() {
         dir.create("t", ID, 0, LogConfig::default()).unwrap();
         dir.close().unwrap();
     };
-    assert_eq!(Node::start(create_empty, changed(&[1], &[1], 1)).log_end(), Some(1), "[DATA_LOSS]");
+    assert_eq!(Node::start(create_empty, changed(&[1], &[1], 1)).log_end(), Some(1));
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn only_copy_with_a_later_leader_epoch_keeps_its_partition_offline_until_it_is_m
         make_stray(root);
     };
     let node = Node::start(stray_of_later_epoch, changed(&[1], &[1], 1));
-    assert!(!node.has("t-0") && !node.has("t-0.0123-stray/superseded"), "[DATA_LOSS]");
+    assert!(!node.has("t-0") && !node.has("t-0.0123-stray/superseded"));
     std::fs::remove_dir_all(node.root.path().join("t-0.0123-stray")).unwrap();
     node.topics.make_missing_logs();
     assert_eq!(node.log_end(), Some(0));
@@ -227,7 +227,7 @@ fn replacement_is_created_only_after_its_id_is_recorded() {
     let node = Node::start(delete_directory, changed(&[1, 2], &[2], 1));
     node.topics.enable_copy_ids();
     node.register();
-    assert!(node.log_end().is_none() && !node.has("t-0"), "[DATA_LOSS]");
+    assert!(node.log_end().is_none() && !node.has("t-0"));
     let requests = node.topics.copy_id_requests();
     node.topics.end_copy_id_requests(requests.clone(), false);
     node.topics.hosting.published.wait_for_all_logs(None);

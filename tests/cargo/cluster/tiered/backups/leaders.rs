@@ -4,7 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use jackdaw_test_support::batch::Batch;
-use jackdaw_test_support::{Cluster, ClusterOptions, DATA_LOSS};
+use jackdaw_test_support::{Cluster, ClusterOptions};
 
 use super::*;
 use crate::tiered::restore::restore;
@@ -143,7 +143,7 @@ fn a_backup_that_an_unclean_election_of_a_tiered_partition_has_outdated_replaces
     cluster.stop(3);
     cluster.start_node(3);
     let (_, mut client) = leader_other_than(&cluster, 2);
-    assert_eq!(read(&mut client, TABLE, 0, 12..13)[0].text(), "acknowledged", "{DATA_LOSS}");
+    assert_eq!(read(&mut client, TABLE, 0, 12..13)[0].text(), "acknowledged");
 }
 
 #[test]

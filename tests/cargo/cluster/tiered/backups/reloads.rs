@@ -6,7 +6,7 @@ use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_test_support::broker::binary;
 use jackdaw_test_support::messages::ProduceRequest;
 use jackdaw_test_support::registry::{LISTENER, Registry, avro};
-use jackdaw_test_support::{Cluster, DATA_LOSS, commands, wire};
+use jackdaw_test_support::{Cluster, commands, wire};
 use serde_json::Value;
 
 use super::*;
@@ -63,7 +63,7 @@ fn commit(cluster: &Cluster, group: &str, offset: i64) {
 #[track_caller]
 fn assert_offset(cluster: &Cluster, group: &str, offset: i64) {
     let found = committed(&mut leader(cluster, OFFSETS), group);
-    assert_eq!(found.first().map(|it| it.1), Some(offset), "{DATA_LOSS} {group}");
+    assert_eq!(found.first().map(|it| it.1), Some(offset), "{group}");
 }
 
 fn lose_disks(cluster: &mut Cluster, brokers: &[i32]) {
@@ -99,7 +99,7 @@ fn offsets_and_schemas_come_back_after_all_brokers_lose_their_disks() {
     assert_offset(&cluster, "billing", 4);
     assert_offset(&cluster, "past-the-backup", 10);
     let registry = Registry::of(&cluster.said(2));
-    assert_eq!(registry.schema(1), Ok(avro("First")), "{DATA_LOSS}");
+    assert_eq!(registry.schema(1), Ok(avro("First")));
     assert!(registry.register("second", &avro("Second")).unwrap() > 1_000_000);
     wait_restorable(&bucket, "the old offset and both schemas", |it| has(it, 4, 2));
 
@@ -128,7 +128,7 @@ fn an_only_replica_waits_for_the_bucket_and_skips_a_corrupt_copy() {
     start_all(&mut cluster, &[2]);
     assert_offset(&cluster, "billing", 4);
     assert!(cluster.said(2).contains("skipping a corrupt copy"));
-    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
+    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")));
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_replacement_without_the_url_waits_for_it() {
     std::fs::write(cluster.config(2), properties).unwrap();
     start_all(&mut cluster, &[2]);
     assert_offset(&cluster, "billing", 4);
-    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
+    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")));
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn the_copies_from_before_an_undone_restore_are_reloaded() {
         .expect(0);
     start_and_elect(&mut cluster, &[2]);
     assert_offset(&cluster, "billing", 4);
-    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
+    assert_eq!(Registry::of(&cluster.said(2)).schema(1), Ok(avro("First")));
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn an_unclean_leader_replaces_only_the_logs_that_are_older_than_their_copies() {
 
     assert_offset(&cluster, "billing", 7);
     assert_offset(&cluster, "of-plain", 5);
-    assert_eq!(Registry::of(&cluster.said(3)).schema(1), Ok(avro("First")), "{DATA_LOSS}");
+    assert_eq!(Registry::of(&cluster.said(3)).schema(1), Ok(avro("First")));
     assert_eq!(cluster.said(3).matches("replaced its log with the copy").count(), 1);
     commit(&cluster, "billing", 8);
     cluster.start_node(2);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jackdaw_protocol::records;
 use jackdaw_test_support::batch::{self, Batch};
 use jackdaw_test_support::messages::TransactionalId;
-use jackdaw_test_support::{Client, Cluster, DATA_LOSS, requests, transactions};
+use jackdaw_test_support::{Client, Cluster, requests, transactions};
 
 use crate::tiered::restore::wait_served;
 use crate::tiered::support::until;
@@ -53,7 +53,7 @@ impl Table {
     pub(super) fn produce(&mut self, cluster: &Cluster, key: &str, value: Option<&str>) {
         let first = self.writes.last_key_value().map_or(0, |(offset, _)| offset + 1);
         let acknowledged = cluster.produce(TABLE, 0, &batch_of(key, value));
-        assert!(acknowledged >= first, "{DATA_LOSS} offset {acknowledged} was acknowledged twice");
+        assert!(acknowledged >= first, "offset {acknowledged} was acknowledged twice");
         // The attempts that failed may have been appended too.
         for offset in first..=acknowledged {
             self.writes.insert(offset, Write { key: key.to_owned(), value: value.map(str::to_owned), producer: None });
@@ -106,6 +106,6 @@ impl Table {
         for table in [&mut expected, &mut found] {
             table.retain(|_, (_, value)| value.as_mut().map(|text| text.truncate(text.trim_end().len())).is_some());
         }
-        assert_eq!(found, expected, "{DATA_LOSS}");
+        assert_eq!(found, expected);
     }
 }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use jackdaw_chaos::external::{ChaosClient, DATA_LOSS};
+use jackdaw_chaos::external::ChaosClient;
 use jackdaw_client::topics::NewTopic;
 use jackdaw_client::{Client, ClientError, topic_name};
 use jackdaw_protocol::messages::ProduceRequest;
@@ -47,7 +47,7 @@ pub(super) async fn run(
     }
     let lost = Vec::from_iter(acknowledged.iter().filter(|it| !stored.contains(it)));
     let (first, _) = lost.first()?;
-    Some(format!("{DATA_LOSS} {BURST_TOPIC}-0 lacks {} records of acks=1, the first at offset {first}", lost.len()))
+    Some(format!("{BURST_TOPIC}-0 lacks {} records of acks=1, the first at offset {first}", lost.len()))
 }
 
 async fn produce(client: &Client, number: usize, len: usize, acks: i16) -> Result<Stored, ClientError> {

@@ -38,6 +38,6 @@ fn only_a_replica_resumes_and_only_in_the_current_epochs() {
     let outdated = Resumption { partition_epoch: current.partition_epoch - 1, ..current };
     let restarted = Resumption { broker_epoch: current.broker_epoch - 1, ..current };
     for reported in [outdated, restarted, resumption(&cluster, 4)] {
-        assert_eq!(resumptions(cluster.image(), &[reported], DEFAULTS), [], "[DATA_LOSS] {reported:?}");
+        assert_eq!(resumptions(cluster.image(), &[reported], DEFAULTS), [], "{reported:?}");
     }
 }

@@ -42,7 +42,7 @@ fn suspect_replica_waits_for_an_eligible_one() {
     fence_all(&mut cluster);
     restart(&mut cluster, 3, &["t"]);
     let partition = cluster.partition("t", 0);
-    assert_eq!((partition.leader, partition.elr()), (PartitionImage::NO_LEADER, [2].as_slice()), "[DATA_LOSS]");
+    assert_eq!((partition.leader, partition.elr()), (PartitionImage::NO_LEADER, [2].as_slice()));
     restart(&mut cluster, 2, &[]);
     assert_eq!(cluster.partition("t", 0).leader, 2);
 }
@@ -110,7 +110,7 @@ fn all_replicas_on_an_older_copy_of_the_disk_are_suspect() {
     fence_all(&mut cluster);
     let older = RegistrationRequest { previous_epoch: 2, ..registration_request(3) };
     removals(cluster.image(), &older, &[], DEFAULTS).iter().for_each(|record| cluster.apply(record));
-    assert_eq!(cluster.partition("t", 0).elr(), [2], "[DATA_LOSS]");
+    assert_eq!(cluster.partition("t", 0).elr(), [2]);
 }
 
 /// Registers the broker with these disks after a crash, and unfences it. `is_suspect` reports its replica of `t` as
@@ -154,7 +154,7 @@ fn broker_without_its_disk_prevents_an_automatic_election_in_any_order() {
         order.iter().for_each(|&(broker, disks, is_suspect)| restart_with(&mut cluster, broker, disks, is_suspect));
         let partition = cluster.partition("t", 0);
         assert_eq!(partition.leader, PartitionImage::NO_LEADER);
-        assert_eq!(partition.last_known_elr(), [2, 3], "[DATA_LOSS] {order:?}, fenced: {is_fenced}");
+        assert_eq!(partition.last_known_elr(), [2, 3], "{order:?}, fenced: {is_fenced}");
     }
 }
 

@@ -9,7 +9,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use jackdaw_chaos::external::{ChaosClient, DATA_LOSS};
+use jackdaw_chaos::external::ChaosClient;
 use jackdaw_client::consumer::assignor;
 use jackdaw_client::{Client, ClientError, all_committed_requests, committed_by_group, group_id, text, topic_name};
 use jackdaw_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -190,11 +190,9 @@ impl<'a> Member<'a> {
     fn check_position(&self) -> Checked {
         let (Member { side, position, committed, .. }, most_read) = (self, self.most_read.get());
         if position < committed {
-            Err(format!(
-                "{DATA_LOSS} the group repeats records: it resumes at {side:?} from {position}, not {committed}"
-            ))
+            Err(format!("the group repeats records: it resumes at {side:?} from {position}, not {committed}"))
         } else if *position > most_read {
-            Err(format!("{DATA_LOSS} the group skips records: it resumes at {side:?} from {position}, not {most_read}"))
+            Err(format!("the group skips records: it resumes at {side:?} from {position}, not {most_read}"))
         } else {
             Ok(())
         }

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use jackdaw_chaos::external::{ChaosClient, DATA_LOSS};
+use jackdaw_chaos::external::ChaosClient;
 use jackdaw_client::{LATEST, READ_UNCOMMITTED};
 use jackdaw_protocol::records::{Batch, records};
 
@@ -98,7 +98,7 @@ pub(super) async fn check_logs(state: Rc<State>, seed: u64) -> Checked {
         let source = read(state.client(Side::Source, seed), partition).await;
         let local = read(state.client(Side::Local, seed), partition).await;
         let checked = source.and_then(|source| state.ledger.borrow().check(partition, &source, &local?));
-        checked.map_err(|finding| format!("{DATA_LOSS} {MIRRORED_TOPIC}-{partition}: {finding}"))?;
+        checked.map_err(|finding| format!("{MIRRORED_TOPIC}-{partition}: {finding}"))?;
     }
     Ok(())
 }

@@ -7,7 +7,6 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use jackdaw_chaos::external::DATA_LOSS;
 use jackdaw_client::{Client, ClientError, topic_name};
 use jackdaw_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use jackdaw_protocol::messages::{ProduceRequest, ResponseError};
@@ -135,7 +134,7 @@ async fn send(
                 }
                 Err(rejection) if rejection.code() == Some(ResponseError::OutOfOrderSequenceNumber) => {
                     if is_oldest {
-                        return Ok(Err(format!("{DATA_LOSS} the oldest unacknowledged {rejection}")));
+                        return Ok(Err(format!("the oldest unacknowledged {rejection}")));
                     }
                     error = Some(rejection);
                 }
