@@ -232,7 +232,7 @@ fn a_connection_that_dies_without_a_word_costs_no_record() {
         is_dead.load(SeqCst).then_some(Reply::Silence)
     };
     let nodes = topic.behind(1, |_| 1, answer);
-    let outcome = topic.run(&nodes[0], "produce", &["--timeout", "20"], "a\nb\n");
+    let outcome = topic.run(&nodes[0], "produce", &["--timeout", "10"], "a\nb\n");
     assert_eq!((outcome.code, outcome.err.as_str()), (0, ""));
     assert_eq!(topic.read(), "a\nb\n");
 }

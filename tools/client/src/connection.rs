@@ -144,7 +144,12 @@ impl Connection {
 
     /// Whether nothing has come for a while: if an answer is due, the connection may be dead.
     pub(crate) fn is_silent(&self) -> bool {
-        lock(&self.heard).at.elapsed() > PATIENCE
+        self.silence() > PATIENCE
+    }
+
+    /// The time since the broker last sent a byte.
+    pub(crate) fn silence(&self) -> Duration {
+        lock(&self.heard).at.elapsed()
     }
 
     /// The error is why it is closed.

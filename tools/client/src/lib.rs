@@ -285,12 +285,12 @@ impl Client {
         }
     }
 
-    /// An answer of that broker is long due: if nothing at all comes from it, the connection may be dead, and is given
-    /// up.
-    pub async fn doubt(&self, node: i32) {
-        let connection = self.state.lock().await.by_node.get(&node).cloned();
-        if let Some(silent) = connection.filter(|connection| connection.is_silent()) {
-            self.forget(&silent).await;
+    /// Gives up the connection to a broker whose response is overdue, if it has sent nothing at all for `limit`.
+    pub async fn drop_if_silent(&self, node: i32, limit: Duration) {
+        let mut state = self.state.lock().await;
+        if let Some(silent) = state.by_node.get(&node).filter(|connection| connection.silence() > limit).cloned() {
+            state.any.take_if(|any| Arc::ptr_eq(any, &silent));
+            state.by_node.retain(|_, connection| !Arc::ptr_eq(connection, &silent));
         }
     }
 

@@ -28,8 +28,8 @@ const IN_FLIGHT: usize = 5;
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// After so long without an answer, another leader is looked for.
 const SILENCE: Duration = Duration::from_secs(2);
-/// After so long it is looked whether the connection is dead.
-const LONG: Duration = Duration::from_secs(10);
+/// A connection that is silent for so long is replaced, or for a third of the timeout, which leaves time for a retry.
+const MAX_CONNECTION_SILENCE: Duration = Duration::from_secs(10);
 
 /// Receives the line numbers of each acknowledged batch.
 pub(crate) type Observer = Arc<dyn Fn(&[u64]) + Send + Sync>;
@@ -266,10 +266,11 @@ impl PartitionSender {
         let shared = Arc::clone(&self.shared);
         shared.client.forget_leader(&shared.topic).await;
         let asked = self.in_flight.front().map(|oldest| oldest.leader);
+        let limit = MAX_CONNECTION_SILENCE.min(shared.timeout / 3);
         if shared.client.leader(&shared.topic, self.partition).await.is_ok_and(|leader| Some(leader) != asked) {
             self.send_again().await;
-        } else if let Some(oldest) = self.in_flight.front().filter(|oldest| oldest.since.elapsed() > LONG) {
-            shared.client.doubt(oldest.leader).await;
+        } else if let Some(oldest) = self.in_flight.front().filter(|oldest| oldest.since.elapsed() > limit) {
+            shared.client.drop_if_silent(oldest.leader, limit).await;
         }
     }
 
