@@ -1,8 +1,10 @@
-// cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S REFILL_MS
+// cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S REFILL_MS SPREAD
 //
 // Mounts IMAGE on FILE with FUSE, and responds to reads and writes at the pace of a cloud's block storage.
 // node_disks.py puts a loop device and ext4 on FILE, so the limits apply below the page cache, to every system call.
 // Unless REFILL_MS is 0, the disk gets its budget of bytes at that interval, and spends it at BURST_BYTES_PER_S.
+// The latency is log-normal, and does not depend on the load. LATENCY_US is its median, and SPREAD the standard deviation of its
+// logarithm: 0 gives a constant latency, and 0.5 a p99 of 3.2 times the median.
 // It prints "ready", and exits when FILE is unmounted and closed.
 //
 // Like such storage, the disk has no volatile cache: writes have the latency, and a flush is free. IMAGE is never synced.
@@ -12,6 +14,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include <math.h>
 #include <poll.h>
 #include <sched.h>
 #include <stdio.h>
@@ -37,9 +40,10 @@ struct operation {
 
 static int fuse, image;
 static int64_t latency_ns, operations_per_s, bytes_per_s, refill_ns;
+static double spread;
 static _Alignas(4096) char buffer[OPERATION_BYTES + 4096];
 
-// A ring, in the order of arrival, which is also the order of completion.
+// A ring, in the order of completion.
 static struct operation queue[QUEUE_DEPTH];
 static uint64_t head, tail;
 // When each limit admits the next operation. An idle disk earns no credit for bursts.
@@ -77,12 +81,20 @@ static int64_t transfer(int64_t at, int64_t size) {
     }
 }
 
+// A log-normal factor whose median is 1, by the Box-Muller transform.
+static double variation(void) { return exp(spread * sqrt(-2 * log(1 - drand48())) * cos(2 * M_PI * drand48())); }
+
 static void enqueue(const struct fuse_in_header *request, uint64_t offset, uint32_t size) {
     int64_t now = now_ns(), start = later(now, operations_free_ns);
     operations_free_ns = start + SECOND_NS / operations_per_s;
     bytes_free_ns = transfer(later(now, bytes_free_ns), size);
-    int64_t due = later(start + latency_ns, bytes_free_ns);
+    int64_t due = later(start + latency_ns * variation(), bytes_free_ns);
     queue[tail++ % QUEUE_DEPTH] = (struct operation){request->unique, offset, request->opcode, size, due};
+    for (uint64_t at = tail - 1; at > head && queue[(at - 1) % QUEUE_DEPTH].due_ns > due; at--) {
+        struct operation overtaking = queue[at % QUEUE_DEPTH];
+        queue[at % QUEUE_DEPTH] = queue[(at - 1) % QUEUE_DEPTH];
+        queue[(at - 1) % QUEUE_DEPTH] = overtaking;
+    }
 }
 
 static void complete(const struct operation *operation) {
@@ -169,11 +181,13 @@ static void serve(void) {
 }
 
 int main(int count, char **arguments) {
-    if (count != 7) errx(2, "usage: cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S REFILL_MS");
+    if (count != 8) errx(2, "usage: cloud_disk IMAGE FILE LATENCY_US OPERATIONS_PER_S BYTES_PER_S REFILL_MS SPREAD");
     latency_ns = atoll(arguments[3]) * 1000;
     operations_per_s = atoll(arguments[4]);
     bytes_per_s = atoll(arguments[5]);
     refill_ns = atoll(arguments[6]) * 1000000;
+    spread = atof(arguments[7]);
+    srand48(getpid());
     if (operations_per_s < 1 || bytes_per_s < 1) errx(2, "limits must be positive: %s, %s", arguments[4], arguments[5]);
     if ((image = open(arguments[1], O_RDWR)) < 0) err(1, "cannot open %s", arguments[1]);
     if ((fuse = open("/dev/fuse", O_RDWR)) < 0) err(1, "cannot open /dev/fuse");

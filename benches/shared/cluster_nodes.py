@@ -10,6 +10,7 @@ from typing import Any
 
 from launcher import METRICS_OFFSET, Nodes, free_ports, peer
 from messages import Connection, Fields
+from slow_motion import REAL_TIME, SlowMotion
 from waiting import wait_for
 
 VERSIONS = {
@@ -53,8 +54,10 @@ def offsets_request(partitions: Mapping[str, Iterable[int]], timestamp: int = LA
 class Cluster(Nodes):
     """Three nodes, combined brokers and controllers, with the settings that `peers/kafka config` prints."""
 
-    def __init__(self, name: str, directory: Path, binary: str, settings: Sequence[str] = ()) -> None:
-        super().__init__(name, directory, binary, PATIENCE_S[name])
+    def __init__(
+        self, name: str, directory: Path, binary: str, settings: Sequence[str] = (), motion: SlowMotion = REAL_TIME
+    ) -> None:
+        super().__init__(name, directory, binary, PATIENCE_S[name], motion=motion)
         self.settings = list(settings)
         self.has_metrics = False
         self.connections: dict[int, Connection] = {}
@@ -103,14 +106,18 @@ class Cluster(Nodes):
     def metrics_settings(self, node: int) -> list[str]:
         return [f"metrics.listener=127.0.0.1:{self.metrics_port(node)}"] if self.has_metrics else []
 
-    def metric(self, name: str, label: str = "") -> float:
-        """The sum of all nodes' series with this name and label. Needs `has_metrics`."""
+    def scrape(self) -> list[str]:
+        """The lines of all nodes' metrics. Needs `has_metrics`."""
         lines = []
         for node in self.processes:
             with closing(http.client.HTTPConnection("127.0.0.1", self.metrics_port(node), timeout=30)) as server:
                 server.request("GET", "/metrics")
                 lines += server.getresponse().read().decode().splitlines()
-        if not (values := [float(it.split()[-1]) for it in lines if it.startswith(name) and label in it]):
+        return lines
+
+    def metric(self, name: str, label: str = "") -> float:
+        """The sum of all nodes' series with this name and label."""
+        if not (values := [float(it.split()[-1]) for it in self.scrape() if it.startswith(name) and label in it]):
             raise RuntimeError(f"no node exports {name} {label}")
         return sum(values)
 
@@ -124,7 +131,7 @@ class Cluster(Nodes):
     def request(self, node: int, api: str, fields: Fields) -> Any:
         """Sends a request once, on the connection that is kept to a node."""
         if node not in self.connections:
-            self.connections[node] = Connection(self.address(node), VERSIONS, timeout=10)
+            self.connections[node] = Connection(self.address(node), VERSIONS, timeout=10 * self.motion.factor)
         try:
             return self.connections[node].attempt(api, fields)
         except OSError:

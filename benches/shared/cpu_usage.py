@@ -24,6 +24,12 @@ def compiler_seconds(pid: int) -> float:
     return nanoseconds / 1e9
 
 
+def busy_seconds() -> float:
+    """Of the whole machine, since an arbitrary time: the loop device works in kernel threads."""
+    idle = sum(map(int, Path("/proc/stat").read_text().split()[4:6])) / os.sysconf("SC_CLK_TCK")
+    return time.monotonic() * (os.cpu_count() or 1) - idle
+
+
 class Usage(NamedTuple):
     """Cumulative seconds. `brokers` excludes the JIT compiler, which a broker that has run for days no longer needs."""
 

@@ -21,6 +21,7 @@ from pathlib import Path
 from signal import SIGTERM
 
 from runner import PEER
+from slow_motion import REAL_TIME, SlowMotion
 from waiting import TimedOut, wait_for
 
 TIMEOUT_S = 600
@@ -247,16 +248,23 @@ class FreshBroker:
 class Nodes:
     """The processes of a cluster, "jackdaw" or "kafka", of any size. `directory` holds their properties and output.
 
-    `patience` is the seconds that a node may take for its startup or its shutdown.
+    `patience` is the seconds that a node may take for its startup or its shutdown. The nodes' clocks run in `motion`.
     """
 
     def __init__(
-        self, name: str, directory: Path, binary: str, patience: float = TIMEOUT_S, kafka_version: str | None = None
+        self,
+        name: str,
+        directory: Path,
+        binary: str,
+        patience: float = TIMEOUT_S,
+        kafka_version: str | None = None,
+        motion: SlowMotion = REAL_TIME,
     ) -> None:
         self.name = name
+        self.motion = motion
         self.directory = directory
         self.binary = binary
-        self.patience = patience
+        self.patience = patience * motion.factor
         self.kafka_options = ["--version", kafka_version] if kafka_version else []
         self.cluster_id = base64.urlsafe_b64encode(b"A" + os.urandom(15)).decode().rstrip("=")
         self.commands: dict[int, list[str]] = {}
@@ -293,7 +301,7 @@ class Nodes:
     def start_node(self, node: int) -> None:
         """Starts a node without waiting for it: a node is not ready until a majority runs."""
         # The default heap of Kafka's own scripts. Jackdaw would warn of an unknown setting.
-        env = os.environ | ({"KAFKA_TOOL_HEAP": "1G"} if self.name == "kafka" else {})
+        env = os.environ | self.motion.environment | ({"KAFKA_TOOL_HEAP": "1G"} if self.name == "kafka" else {})
         with self.log(node).open("ab") as log:
             process = subprocess.Popen(self.commands[node], stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env)
         self.processes[node] = process

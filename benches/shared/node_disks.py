@@ -18,12 +18,18 @@ KINDS = {
     "shared": "one shared file system",
     "own": "a file system for each node",
     "cloud": "cloud-like disks",
+    "uneven": "cloud-like disks with an uneven latency",
     "fast": "fast cloud-like disks",
+    "nvme": "disks like local NVMe drives",
+    "distant": "disks like distant network storage",
+    "slow": "slow disks with few operations",
     "periodic": "cloud-like disks with periodic refills",
 }
 LARGEST_IMAGE, LEAST_MEMORY = 128 << 30, 2 << 30
 # Linux's default for vm.dirty_expire_centisecs.
 DIRTY_EXPIRE_S = 30
+# The default interval of ext4's commits.
+COMMIT_S = 5
 
 
 class Limits(NamedTuple):
@@ -33,11 +39,24 @@ class Limits(NamedTuple):
     operations_per_s: int
     bytes_per_s: int
     refill_ms: int = 0
+    spread: float = 0
+
+    def slowed(self, factor: int) -> Limits:
+        return self._replace(
+            latency_us=self.latency_us * factor,
+            operations_per_s=self.operations_per_s // factor,
+            bytes_per_s=self.bytes_per_s // factor,
+            refill_ms=self.refill_ms * factor,
+        )
 
 
 EMULATED = {
     "cloud": Limits(1000, 3000, 125_000_000),
-    "fast": Limits(1000, 16_000, 1_000_000_000),
+    "uneven": Limits(1000, 3000, 125_000_000, spread=0.7),
+    "fast": Limits(600, 16_000, 1_000_000_000, spread=0.5),
+    "nvme": Limits(50, 200_000, 2_000_000_000, spread=0.5),
+    "distant": Limits(4000, 7500, 500_000_000, spread=0.8),
+    "slow": Limits(6000, 250, 65_000_000, spread=0.5),
     "periodic": Limits(1000, 3000, 125_000_000, refill_ms=50),
 }
 
@@ -94,7 +113,9 @@ def await_exit(process: subprocess.Popen[bytes]) -> None:
         process.wait(10)
 
 
-def mount(directory: Path, size: int, emulator: tuple[Path, Limits] | None, cleanup: ExitStack) -> list[int]:
+def mount(
+    directory: Path, size: int, emulator: tuple[Path, Limits] | None, cleanup: ExitStack, slowdown: int = 1
+) -> list[int]:
     """Only the mount refers to the image, the loop device and the emulator afterwards, so `umount` releases them."""
     image, pids = directory.with_suffix(".image"), []
     with ExitStack() as setup:
@@ -104,7 +125,7 @@ def mount(directory: Path, size: int, emulator: tuple[Path, Limits] | None, clea
         run("mkfs.ext4", "-q", "-b4096", "-m0", "-E", "lazy_itable_init=1,lazy_journal_init=1,nodiscard", image)
         if emulator:
             program, limits = emulator
-            command = [str(it) for it in (program, image, image, *limits)]
+            command = [str(it) for it in (program, image, image, *limits.slowed(slowdown))]
             # In its own session, because Ctrl-C must not stop it before the unmount.
             process = subprocess.Popen(command, stdout=subprocess.PIPE, start_new_session=True)
             cleanup.callback(await_exit, process)
@@ -114,7 +135,7 @@ def mount(directory: Path, size: int, emulator: tuple[Path, Limits] | None, clea
             pids.append(process.pid)
         device = run("losetup", "--find", "--show", "--direct-io=on", image)
         setup.callback(run, "losetup", "--detach", device)
-        run("mount", "-t", "ext4", "-o", "noinit_itable", device, directory)
+        run("mount", "-t", "ext4", "-o", f"noinit_itable,commit={COMMIT_S * slowdown}", device, directory)
         cleanup.callback(run, "umount", "--lazy", directory)
     return pids
 
@@ -141,10 +162,11 @@ def default_parent() -> Path | None:
 
 
 @contextmanager
-def mounted(kind: str, parent: Path, nodes: Sequence[int], size: int = 0) -> Iterator[Disks]:
+def mounted(kind: str, parent: Path, nodes: Sequence[int], size: int = 0, slowdown: int = 1) -> Iterator[Disks]:
     """Creates `parent` with a directory for each node on that kind of disk, and deletes it on exit.
 
     By default, even full disks fit into `parent`. A caller that passes a larger `size` must limit what it writes.
+    `slowdown` is the factor of slow_motion.py.
     """
     parent.mkdir()
     with ExitStack() as cleanup:
@@ -155,12 +177,12 @@ def mounted(kind: str, parent: Path, nodes: Sequence[int], size: int = 0) -> Ite
         if kind in EMULATED:
             # A file system in memory is often mounted with noexec.
             program = Path(cleanup.enter_context(tempfile.TemporaryDirectory())) / "cloud_disk"
-            run("cc", "-O2", "-fno-strict-aliasing", "-o", program, Path(__file__).with_name("cloud_disk.c"))
+            run("cc", "-O2", "-fno-strict-aliasing", "-o", program, Path(__file__).with_name("cloud_disk.c"), "-lm")
             emulator = program, EMULATED[kind]
         for directory in disks.directories:
             directory.mkdir()
             if kind != "shared":
-                disks.pids.extend(mount(directory, size, emulator, cleanup))
+                disks.pids.extend(mount(directory, size, emulator, cleanup, slowdown))
         yield disks
 
 

@@ -1,7 +1,7 @@
 """Repeats a measurement, and formats the values of its rounds."""
 
 import argparse
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from statistics import median
 from typing import NamedTuple
 
@@ -52,10 +52,28 @@ def with_range(values: Sequence[float]) -> str:
     return number(median(values)) + (f" ({lowest} to {highest})" if lowest != highest else "")
 
 
+def alternating[T](systems: Sequence[T], rounds: int) -> Iterator[T]:
+    """Every system once in each round. Every second round is reversed, so that a drift of the host favors none."""
+    for count in range(rounds):
+        yield from reversed(systems) if count % 2 else systems
+
+
+def ratio(ours: Sequence[float], theirs: Sequence[float]) -> str:
+    """The ratio of the medians, or "no difference" unless their gap exceeds that of each system against itself.
+
+    A single round shows nothing about that noise, so its ratio has a question mark.
+    """
+    if not ours or not theirs or not median(theirs):
+        return "-"
+    noise = max(max(values) - min(values) for values in (ours, theirs))
+    if abs(median(ours) - median(theirs)) <= noise:
+        return "no difference"
+    return f"{median(ours) / median(theirs):.2f}" + "?" * (min(len(ours), len(theirs)) < 2)
+
+
 def compared(ours: Sequence[float], theirs: Sequence[float]) -> str:
-    """Three cells: both results, and the ratio of their medians."""
-    ratio = f"{median(ours) / median(theirs):.2f}" if theirs and median(theirs) else "-"
-    return f"{with_range(ours)} | {with_range(theirs)} | {ratio}"
+    """Three cells: both results, and their ratio."""
+    return f"{with_range(ours)} | {with_range(theirs)} | {ratio(ours, theirs)}"
 
 
 def counted(rounds: int) -> str:

@@ -9,11 +9,12 @@ from typing import NamedTuple
 
 import keyed_events
 from cluster_nodes import IDS, rotated
+from cluster_topics import POLL_S, leader_of, size_of
 from cpu_usage import Sample
 from keyed_targets import RATE
 from launcher import peer
 from neighbours_clients import Client, Reader, Shape, Writer
-from neighbours_site import POLL_S, Site, leader_of, size_of
+from neighbours_site import Site
 from runner import QUICK, amount
 from sustained_load import RECORD_BYTES
 from tiered_client import LATEST_TIERED, Topic

@@ -4,6 +4,7 @@ import json
 import subprocess
 import time
 from collections.abc import Sequence
+from functools import cache
 from pathlib import Path
 
 import runner
@@ -31,6 +32,7 @@ def library_of(workload: str) -> str:
     return workload.removesuffix("-keys")
 
 
+@cache
 def client_command(library: str, directory: Path) -> list[str]:
     """Compiles the clients into `directory`."""
     if library == "java":
@@ -47,9 +49,9 @@ def client_command(library: str, directory: Path) -> list[str]:
 class Clients:
     """The process of franz-go/main.go, Sustained.java or sustained_librdkafka.py."""
 
-    def __init__(self, library: str, directory: Path) -> None:
-        self.log, command = directory / f"{library}.log", client_command(library, directory)
-        with self.log.open("w") as log:
+    def __init__(self, library: str, directory: Path, options: Sequence[str] = ()) -> None:
+        self.log, command = directory / f"{library}.log", [*client_command(library, directory), *options]
+        with self.log.open("a") as log:
             self.process = subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True
             )

@@ -1,7 +1,8 @@
 // The light clients of `benches/sustained`: an idempotent producer and a consumer of franz-go.
 //
 // Like Java, franz-go puts many partitions into one request, but it leaves most of a small machine to the brokers.
-// Sustained.java describes the commands. This program also has `flood SECONDS MOST_RECORDS`, which sends as fast as possible.
+// Sustained.java describes the commands. This program also has `flood SECONDS MOST_RECORDS`, which sends as fast as possible,
+// and `replay BOOTSTRAP TOPIC SECONDS RECORDS`, which reads a topic from its beginning. Its options change the producer.
 // SIGUSR1 ends the current command early.
 package main
 
@@ -11,6 +12,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"log"
 	"math"
@@ -29,10 +31,17 @@ import (
 )
 
 const (
-	recordBytes     = 1024
-	bufferedRecords = 20_000
-	linger          = 5 * time.Millisecond // Java's default
-	drainTimeout    = 2 * time.Minute
+	drainTimeout = 2 * time.Minute
+	produceKey   = 0
+)
+
+var (
+	recordBytes     = flag.Int("record-bytes", 1024, "the size of a value, a multiple of 8")
+	batchBytes      = flag.Int("batch-bytes", 1_000_012, "the largest batch; Java's default is 16384")
+	bufferedRecords = flag.Int("buffered-records", 20_000, "the most unacknowledged records")
+	linger          = flag.Duration("linger", 5*time.Millisecond, "the default is Java's")
+	isLeaderAck     = flag.Bool("acks-1", false, "wait only for the leader, with five requests in flight")
+	slowdown        = flag.Int64("slowdown", 1, "the factor of slow motion; all other times and rates are the nodes'")
 )
 
 var startup = time.Now()
@@ -41,7 +50,10 @@ var startup = time.Now()
 var interrupts = make(chan os.Signal, 1)
 
 // now is the monotonic clock. A record's value begins with the time at which it was due.
-func now() time.Duration { return time.Since(startup) }
+func now() time.Duration { return time.Since(startup) / time.Duration(*slowdown) }
+
+// inRealTime converts a duration of the nodes' clocks.
+func inRealTime(duration time.Duration) time.Duration { return duration * time.Duration(*slowdown) }
 
 func check(err error) {
 	if err != nil {
@@ -99,21 +111,41 @@ type clients struct {
 	consumer *kgo.Client // nil if there is none
 	records  sync.Pool
 	received atomic.Pointer[latencies]
+	// The longest Produce request of the current command, from its sending to its response, in real nanoseconds.
+	longestRequest atomic.Int64
+}
+
+// OnBrokerE2E implements kgo.HookBrokerE2E.
+func (c *clients) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, request kgo.BrokerE2E) {
+	for took := int64(request.DurationE2E()); key == produceKey; {
+		if longest := c.longestRequest.Load(); took <= longest || c.longestRequest.CompareAndSwap(longest, took) {
+			return
+		}
+	}
+}
+
+func newClient(bootstrap string, options ...kgo.Opt) *kgo.Client {
+	options = append(options, kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.RequestTimeoutOverhead(min(inRealTime(10*time.Second), 14*time.Minute)))
+	client, err := kgo.NewClient(options...)
+	check(err)
+	return client
 }
 
 func connect(bootstrap, topic string, hasKeys, hasConsumer bool) *clients {
-	newClient := func(options ...kgo.Opt) *kgo.Client {
-		brokers := kgo.SeedBrokers(strings.Split(bootstrap, ",")...)
-		client, err := kgo.NewClient(append(options, brokers, kgo.MetadataMinAge(100*time.Millisecond))...)
-		check(err)
-		return client
-	}
 	c := &clients{}
-	c.producer = newClient(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(linger),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(bufferedRecords))
+	options := []kgo.Opt{
+		kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(inRealTime(*linger)), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerBatchMaxBytes(int32(*batchBytes)), kgo.MaxBufferedRecords(*bufferedRecords), kgo.WithHooks(c),
+	}
+	if *isLeaderAck {
+		options = append(options, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(),
+			kgo.MaxProduceRequestsInflightPerBroker(5))
+	}
+	c.producer = newClient(bootstrap, options...)
 	c.records.New = func() any {
-		record := &kgo.Record{Value: make([]byte, recordBytes)}
-		for at := 0; at < recordBytes; at += 8 {
+		record := &kgo.Record{Value: make([]byte, *recordBytes)}
+		for at := 0; at < *recordBytes; at += 8 {
 			binary.BigEndian.PutUint64(record.Value[at:], rand.Uint64())
 		}
 		if hasKeys {
@@ -122,7 +154,7 @@ func connect(bootstrap, topic string, hasKeys, hasConsumer bool) *clients {
 		return record
 	}
 	if hasConsumer {
-		c.consumer = newClient(kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic))
+		c.consumer = newClient(bootstrap, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(topic))
 		go c.consume()
 	}
 	return c
@@ -169,6 +201,7 @@ func (c *clients) send(p plan) sample {
 	if len(interrupts) > 0 {
 		<-interrupts
 	}
+	c.longestRequest.Store(0)
 	start, sent := now(), 0
 	for ; sent < p.records && received.late.Load() <= p.mostLate && now() < start+p.timeout && len(interrupts) == 0; sent++ {
 		due := now()
@@ -177,13 +210,14 @@ func (c *clients) send(p plan) sample {
 		}
 		if early := due - now(); early > 0 {
 			// A wakeup for each record would take the cores from the brokers.
-			time.Sleep(max(early, time.Millisecond))
+			time.Sleep(inRealTime(max(early, time.Millisecond)))
 		}
 		c.producer.Produce(context.Background(), c.nextRecord(due), onAcknowledged)
 	}
 	acknowledged.await(sent)
 	received.await(sent)
 	result := sample{"seconds": (now() - start).Seconds(), "records": float64(sent), "late": float64(received.late.Load())}
+	result["longest_request_ms"] = 1000 * time.Duration(c.longestRequest.Load() / *slowdown).Seconds()
 	received.addPercentiles(result, "")
 	acknowledged.addPercentiles(result, "produce_")
 	return result
@@ -208,6 +242,24 @@ func (c *clients) close() {
 	c.producer.Close()
 }
 
+// replay returns when it has read so many records, or after the timeout.
+func replay(bootstrap, topic string, timeout time.Duration, records int) sample {
+	consumer := newClient(bootstrap, kgo.ConsumeTopics(topic))
+	defer consumer.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), inRealTime(timeout))
+	defer cancel()
+	start := now()
+	read := 0
+	for read < records && ctx.Err() == nil {
+		fetches := consumer.PollFetches(ctx)
+		if ctx.Err() == nil {
+			check(fetches.Err())
+		}
+		read += fetches.NumRecords()
+	}
+	return sample{"seconds": (now() - start).Seconds(), "records": float64(read)}
+}
+
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
 func parse(arguments string, values ...any) {
@@ -216,6 +268,7 @@ func parse(arguments string, values ...any) {
 }
 
 func main() {
+	flag.Parse()
 	// The heap is small, so the default would collect it many times a second.
 	debug.SetGCPercent(400)
 	signal.Notify(interrupts, syscall.SIGUSR1)
@@ -244,6 +297,12 @@ func main() {
 			var records int
 			parse(arguments, &seconds, &records)
 			response = connected.send(plan{records: records, timeout: duration(seconds), limit: math.MaxInt64})
+		case "replay":
+			var bootstrap, topic string
+			var seconds float64
+			var records int
+			parse(arguments, &bootstrap, &topic, &seconds, &records)
+			response = replay(bootstrap, topic, duration(seconds), records)
 		case "close":
 			connected.close()
 		default:
