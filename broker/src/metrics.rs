@@ -4,6 +4,7 @@
 //! This file has the metrics of retention, with at most [`limits::METRIC_SERIES`] series each. Labels that clients choose go
 //! through [`escape`]: the text format escapes no control character except the newline.
 
+pub(crate) mod commit_phases;
 pub(crate) mod racks;
 pub(crate) mod requests;
 pub(crate) mod scrape;

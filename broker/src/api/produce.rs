@@ -34,6 +34,7 @@ use crate::broker::Broker;
 use crate::clients::activity::Identity;
 use crate::clients::disk_waits::Access;
 use crate::clients::{monitor, racks};
+use crate::metrics::commit_phases::CommitPhases;
 use crate::metrics::requests::{ErrorCounts, InFlight};
 use crate::mirror::forwarding;
 use crate::net::Outgoing;
@@ -337,7 +338,9 @@ impl ProduceRun {
             let (own_topics, other_topics) = topics.split_at(pending.topics);
             let (own_outcomes, other_outcomes) = outcomes.split_at(pending.outcomes);
             (topics, outcomes) = (other_topics, other_outcomes);
-            let (mut acks, mut waits_for_others, mut disk_wait) = (Acks::default(), false, None);
+            let sampled = pending.in_flight.filter(|_| pending.acks == ALL && CommitPhases::is_next_sampled());
+            let since_read = sampled.map(|request| request.since_read);
+            let (mut acks, mut waits_for_others, mut disk_wait) = (Acks::timed_from(since_read), false, None);
             while let Some((item, (last_offset, epoch))) =
                 items.next_if(|(item, _)| item.outcome < first + pending.outcomes)
             {
@@ -386,6 +389,17 @@ impl ProduceRun {
                             },
                         }
                         drop(disk_wait);
+                        if let Some((since_read, [appended, fetched, synced, ended])) =
+                            since_read.zip(acks.stage_times())
+                        {
+                            broker.requests.commit_phases.record([
+                                appended,
+                                fetched,
+                                synced,
+                                ended,
+                                since_read.elapsed(),
+                            ]);
+                        }
                         for (at, error) in acks.into_failures() {
                             own_outcomes[at].base_offset = -1;
                             fail(&mut own_outcomes[at], errors::not_durable(&error));

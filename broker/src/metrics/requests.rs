@@ -15,6 +15,7 @@ use jackdaw_broker_core::latency::{Histogram, Latencies};
 use jackdaw_protocol::messages::ResponseError;
 use parking_lot::Mutex;
 
+use super::commit_phases::CommitPhases;
 use super::scrape::{Labels, Scrape};
 use super::symptoms;
 
@@ -27,7 +28,7 @@ pub(crate) struct InFlight {
     /// The position of its row in the table of APIs.
     row: usize,
     /// Started when its last byte was read.
-    since_read: Stopwatch,
+    pub(crate) since_read: Stopwatch,
 }
 
 /// The error codes in one response, each with the number of its occurrences.
@@ -57,6 +58,7 @@ pub(crate) struct RequestMetrics {
     apis: Box<[Api]>,
     /// A power of two.
     shards: usize,
+    pub(crate) commit_phases: CommitPhases,
 }
 
 struct Api {
@@ -98,7 +100,8 @@ impl RequestMetrics {
         let api = |(key, name)| Api { key, name, shards: OnceLock::new(), errors: Mutex::default() };
         // Twice the cores, because the quorum's threads and former workers have numbers too.
         let threads = 2 * std::thread::available_parallelism().map_or(1, NonZero::get);
-        RequestMetrics { apis: rows.map(api).collect(), shards: threads.next_power_of_two().min(MAX_SHARDS) }
+        let shards = threads.next_power_of_two().min(MAX_SHARDS);
+        RequestMetrics { apis: rows.map(api).collect(), shards, commit_phases: CommitPhases::default() }
     }
 
     /// Begins a request of `bytes` bytes for the API in that row.
@@ -151,6 +154,7 @@ impl RequestMetrics {
         let help = "Time from reading a request until its response is ready, including any wait that it asks for";
         let mut durations = scrape.histograms("jackdaw_request_duration_seconds", help);
         apis.iter().for_each(|(labels, api)| durations.add_latencies(labels, &api.latencies));
+        self.commit_phases.collect(scrape);
     }
 }
 

@@ -9,7 +9,7 @@ use jackdaw_broker_core::limits;
 use jackdaw_protocol::records::Batch;
 use jackdaw_storage::{Log, StorageError};
 
-use super::acks::{Ack, Acks};
+use super::acks::{Ack, Acks, Stage};
 use super::location::LogLocation;
 use super::role::{Kind, Leading, Role};
 use super::workers::off_worker;
@@ -40,6 +40,11 @@ impl Waits {
             self.purge_at = 2 * self.list.len();
         }
         self.list.push(wait);
+    }
+
+    /// Records that the records below `offset` have reached `stage`.
+    fn reach(&mut self, offset: i64, stage: Stage) {
+        self.list.iter_mut().filter(|wait| wait.offset <= offset).for_each(|wait| wait.ack.reach(stage));
     }
 
     fn end(&mut self, is_over: impl Fn(i64) -> bool, result: &Result<(), NotDurable>) {
@@ -103,8 +108,12 @@ impl Partition {
         if self.log().is_deleted() {
             return Err(self.deleted());
         }
-        waits.push(Wait { offset, ack: ack() });
         let is_later = waits.sent < offset && has_others_in_sync(&role);
+        let mut ack = ack();
+        if !is_later {
+            ack.reach(Stage::Fetched);
+        }
+        waits.push(Wait { offset, ack });
         drop(waits);
         if let Some(leading) = role.leading()
             && !leading.is_watched.swap(true, Ordering::AcqRel)
@@ -208,6 +217,7 @@ impl Partition {
         }
         let role = self.role.load();
         let acknowledged = self.acknowledged(&role);
+        waits.reach(self.on_disk(), Stage::Synced);
         if waits.list.iter().any(|wait| wait.offset <= acknowledged) {
             waits.end(|offset| offset <= acknowledged, &self.enough_replicas(&role));
         }
@@ -252,6 +262,7 @@ impl Partition {
         }
         let mut waits = self.waits.lock();
         waits.sent = waits.sent.max(offset);
+        waits.reach(offset, Stage::Fetched);
         !waits.list.is_empty() || self.commits_after_sync.load(Ordering::Relaxed)
     }
 

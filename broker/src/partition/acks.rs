@@ -3,7 +3,9 @@
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
+use jackdaw_broker_core::clock::Stopwatch;
 use jackdaw_storage::StorageError;
 use parking_lot::Mutex;
 
@@ -37,9 +39,32 @@ pub(crate) enum NotDurable {
     },
 }
 
+/// How far the records of a wait have come, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    Appended,
+    /// A follower was sent them, which starts the leader's sync.
+    Fetched,
+    /// The leader has synced them.
+    Synced,
+    Ended,
+}
+
+/// For each [`Stage`], when the last wait of a request reached it.
+pub(crate) type StageTimes = [Duration; Stage::Ended as usize + 1];
+
 /// The acknowledgements that one request waits for. Dropping this value abandons the waits.
 #[derive(Default)]
-pub(crate) struct Acks(Option<Arc<Mutex<State>>>);
+pub(crate) struct Acks {
+    state: Option<Arc<Mutex<State>>>,
+    /// If the stages are timed, the origin of their times.
+    origin: Option<Stopwatch>,
+}
+
+struct Timing {
+    origin: Stopwatch,
+    reached: StageTimes,
+}
 
 #[derive(Default)]
 struct State {
@@ -48,32 +73,59 @@ struct State {
     pending: usize,
     waker: Option<Waker>,
     is_abandoned: bool,
+    timing: Option<Box<Timing>>,
+}
+
+impl State {
+    /// Records that a wait has reached the stages after `from`, up to `to`.
+    fn advance(&mut self, from: Stage, to: Stage) {
+        if let Some(timing) = &mut self.timing {
+            timing.reached[from as usize + 1..=to as usize].fill(timing.origin.elapsed());
+        }
+    }
 }
 
 /// The handle with which a partition completes one wait of a request. Dropping it without a result reports a broker shutdown.
 pub(super) struct Ack {
     state: Option<Arc<Mutex<State>>>,
     slot: usize,
+    /// [`Stage::Ended`] from the beginning if the stages are not timed.
+    stage: Stage,
 }
 
 impl Acks {
+    /// With an `origin`, the stages of the waits are timed from it.
+    pub(crate) fn timed_from(origin: Option<Stopwatch>) -> Acks {
+        Acks { state: None, origin }
+    }
+
+    /// `None` unless the stages are timed, and every wait has ended.
+    pub(crate) fn stage_times(&self) -> Option<StageTimes> {
+        let state = self.origin.and(self.state.as_ref())?.lock();
+        state.timing.as_ref().filter(|_| state.pending == 0).map(|timing| timing.reached)
+    }
+
     /// Adds a wait, whose failure is reported under `number`.
     pub(super) fn add(&mut self, number: usize) -> Ack {
-        let shared = self.0.get_or_insert_default();
+        let shared = self.state.get_or_insert_default();
         let mut state = shared.lock();
         state.pending += 1;
         state.waits.push((number, None));
-        Ack { state: Some(shared.clone()), slot: state.waits.len() - 1 }
+        if let Some(origin) = self.origin {
+            state.timing.get_or_insert_with(|| Box::new(Timing { origin, reached: [origin.elapsed(); _] }));
+        }
+        let stage = if self.origin.is_some() { Stage::Appended } else { Stage::Ended };
+        Ack { state: Some(shared.clone()), slot: state.waits.len() - 1, stage }
     }
 
     /// Whether no wait was added: every append was acknowledged at once, without an error.
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_none()
+        self.state.is_none()
     }
 
     /// Returns when every wait has its result.
     pub(crate) async fn ended(&self) {
-        let Some(state) = &self.0 else { return };
+        let Some(state) = &self.state else { return };
         poll_fn(|cx| {
             let mut state = state.lock();
             if state.pending == 0 {
@@ -93,7 +145,7 @@ impl Acks {
 
     /// The failed waits, each with the number that the caller gave it. A wait that has no result yet counts as timed out.
     pub(crate) fn into_failures(self) -> Vec<(usize, NotDurable)> {
-        let Some(state) = &self.0 else { return Vec::new() };
+        let Some(state) = &self.state else { return Vec::new() };
         let failure = |(number, result): &(usize, Option<Result<(), NotDurable>>)| {
             Some((*number, result.clone().unwrap_or(Err(NotDurable::TimedOut)).err()?))
         };
@@ -103,7 +155,7 @@ impl Acks {
 
 impl Drop for Acks {
     fn drop(&mut self) {
-        if let Some(state) = &self.0 {
+        if let Some(state) = &self.state {
             let mut state = state.lock();
             // Free the state here, because a partition may keep its `Ack` for a long time.
             *state = State { is_abandoned: true, ..State::default() };
@@ -117,7 +169,17 @@ impl Ack {
         self.state.as_ref().is_none_or(|state| state.lock().is_abandoned)
     }
 
+    #[inline]
+    pub(super) fn reach(&mut self, stage: Stage) {
+        if self.stage < stage
+            && let Some(state) = &self.state
+        {
+            state.lock().advance(std::mem::replace(&mut self.stage, stage), stage);
+        }
+    }
+
     pub(super) fn end(&mut self, result: Result<(), NotDurable>) {
+        self.reach(Stage::Ended);
         let Some(shared) = self.state.take() else { return };
         let mut state = shared.lock();
         let Some((_, slot)) = state.waits.get_mut(self.slot) else { return };

@@ -1,6 +1,7 @@
 //! Metrics that must add up over the nodes of a cluster, and the health endpoints through startup and shutdown.
 
 mod back_pressure;
+mod commit_phases;
 mod neglect;
 mod prometheus;
 

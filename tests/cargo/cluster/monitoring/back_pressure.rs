@@ -9,13 +9,18 @@ use jackdaw_test_support::{Cluster, ClusterOptions, PATIENCE, requests};
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// One node with slow syncs, and with so little memory that a burst ends after 3 MiB.
-fn node_with_slow_disk(scratch: &TempDir) -> Cluster {
+/// Each sync of the nodes that start from now on takes 30 ms.
+pub(super) fn slow_down_syncs(cluster: &mut Cluster, scratch: &TempDir) {
     let library = scratch.path().join("slow_syncs.so");
     let source = repository().join("tests/cargo/cluster/monitoring/slow_syncs.c");
     assert!(Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status().unwrap().success());
-    let mut cluster = ClusterOptions::nodes(1).set(LISTENER.0, LISTENER.1).set("node.memory.bytes", 64 << 20).prepare();
     cluster.environment("LD_PRELOAD", library.to_str().unwrap());
+}
+
+/// One node with slow syncs, and with so little memory that a burst ends after 3 MiB.
+fn node_with_slow_disk(scratch: &TempDir) -> Cluster {
+    let mut cluster = ClusterOptions::nodes(1).set(LISTENER.0, LISTENER.1).set("node.memory.bytes", 64 << 20).prepare();
+    slow_down_syncs(&mut cluster, scratch);
     cluster.start_node(1);
     cluster
 }
