@@ -10,6 +10,7 @@ sys.path[:0] = [str(BENCHES / "shared"), str(BENCHES / "programs/sustained")]
 import readme_table
 import sustained_report as report
 from keyed_targets import TARGETS, verdict
+from rounds import alternating, ratio
 from stolen_time import undisturbed
 from sustained_rates import highest_rate, most_late, search
 
@@ -43,6 +44,16 @@ def equal_results(**kafka):
     step = {"p50_ms": [1], "p99_ms": [9], "delivered": [2000], "compiler_percent": [0], "brokers_percent": [50]}
     equal = {"durable": {"0": step, "2000": step}, "kafka": {"0": step, "2000": step | kafka}}
     return results({}, 1) | {"found": {}, "equal": equal, "workloads": ["franz-go", "franz-go-keys"]}
+
+
+class Comparisons(unittest.TestCase):
+    def test_a_gap_counts_only_if_it_exceeds_that_of_each_system_against_itself(self):
+        self.assertEqual(ratio([100, 101, 102], [80, 90, 100]), "no difference")
+        self.assertEqual(ratio([100, 101, 102], [49, 50, 51]), "2.02")
+        self.assertEqual(ratio([100], [50]), "2.00?")
+
+    def test_systems_take_turns_at_going_first(self):
+        self.assertEqual("".join(alternating("AB", 3)), "ABBAAB")
 
 
 class Sustained(unittest.TestCase):

@@ -175,12 +175,13 @@ class Event(NamedTuple):
 EVENTS = {
     "commits": Event(partial(alone, COMMITTER, COMMIT_RATE)),
     "usual": Event(partial(alone, QUIET_PRODUCER, QUIET_RATE)),
+    # Before the other heavy events, because a broker allows a large burst only after ten seconds without back-pressure.
+    "burst": Event(burst, "usual"),
     "heavy": Event(partial(flood, LARGE, COMMITTER, COMMIT_RATE), "commits"),
     "heavy-acks-1": Event(partial(flood, LARGE._replace(is_acks_1=True), COMMITTER, COMMIT_RATE), "commits"),
     "small-batches": Event(partial(flood, SMALL_BATCHES, COMMITTER, COMMIT_RATE), "commits"),
     "import": Event(partial(flood, LARGE, QUIET_PRODUCER, QUIET_RATE), "usual"),
     "replay": Event(replay, "usual"),
-    "burst": Event(burst, "usual"),
     "catch-up": Event(catch_up, "usual"),
     "small-batches-acks-1": Event(
         partial(flood, SMALL_BATCHES._replace(is_acks_1=True), COMMITTER, COMMIT_RATE), "commits", is_default=False

@@ -1,5 +1,6 @@
 """A cluster of `benches/pacing` in slow motion, with its quiet application. All times and rates are the nodes'."""
 
+import mmap
 import re
 import signal
 from collections.abc import Iterator
@@ -46,8 +47,15 @@ class Reading(NamedTuple):
 
     seconds: float
     cpu_seconds: float
+    reclaimed_bytes: int
     disks: Counters
     phases: dict[tuple[str, str], float]
+
+
+def reclaimed_bytes() -> int:
+    """When the kernel reclaims memory, it writes all dirty pages at once, which stalls every commit."""
+    counters = dict(line.split() for line in Path("/proc/vmstat").read_text().splitlines())
+    return int(counters["pgsteal_file"]) * mmap.PAGESIZE
 
 
 class Site(Topics):
@@ -96,7 +104,7 @@ class Site(Topics):
                 phases[found[1], found[2]] = phases.get((found[1], found[2]), 0) + float(found[3])
         counters = self.disks.counters()
         assert counters
-        return Reading(self.motion.now(), busy_seconds(), counters, phases)
+        return Reading(self.motion.now(), busy_seconds(), reclaimed_bytes(), counters, phases)
 
     def usage_since(self, before: Reading) -> dict[str, float]:
         """What the disks and the machine did, and where the commits spent their time."""
@@ -108,6 +116,7 @@ class Site(Topics):
             "disks' bandwidth used": (used.written_bytes + used.read_bytes) / disk_seconds / self.limits.bytes_per_s,
             "disks' operations used": (used.writes + used.reads) / disk_seconds / self.limits.operations_per_s,
             "busy cores of the host": (after.cpu_seconds - before.cpu_seconds) / seconds / self.motion.factor,
+            "page cache reclaimed, MB": (after.reclaimed_bytes - before.reclaimed_bytes) / 1e6,
         }
         added = {key: total - before.phases.get(key, 0) for key, total in after.phases.items()}
         for (kind, phase), count in added.items():
