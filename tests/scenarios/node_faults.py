@@ -13,13 +13,13 @@ SHIM = r"""
 #include <sys/syscall.h>
 #include <unistd.h>
 /* The size of the file $SYNC_DELAY is the delay in milliseconds. Truncating it releases the syncs that wait. */
-static int delayed(long call, int fd) {
+static void delay(void) {
     struct stat file;
     for (long ms = 0; !stat(getenv("SYNC_DELAY"), &file) && ms < file.st_size; ms += 10) usleep(10000);
-    return syscall(call, fd);
 }
-int fsync(int fd) { return delayed(SYS_fsync, fd); }
-int fdatasync(int fd) { return delayed(SYS_fdatasync, fd); }
+int fsync(int fd) { delay(); return syscall(SYS_fsync, fd); }
+int fdatasync(int fd) { delay(); return syscall(SYS_fdatasync, fd); }
+int msync(void *address, size_t length, int flags) { delay(); return syscall(SYS_msync, address, length, flags); }
 """
 
 

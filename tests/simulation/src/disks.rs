@@ -180,14 +180,23 @@ impl Disks {
         }
     }
 
-    /// Begins a sync of this inode, or of its whole disk. It ends after all writes that the disk has queued by then.
-    pub fn start_sync(&mut self, inode: usize, is_of_disk: bool, now: i64) {
+    /// The number of all changes so far, without those from this inode's last appends at or after the position `end` on.
+    pub fn changes_before_appends(&self, inode: usize, end: usize) -> usize {
+        let unsynced = self.changes().iter().enumerate().skip(self.inodes[inode].synced);
+        let own = unsynced.rev().filter(|(_, (changed, _))| *changed == inode);
+        let appends =
+            own.take_while(|(_, (_, change))| matches!(change, Change::Write { offset, .. } if *offset >= end));
+        appends.last().map_or(self.change_count, |(index, _)| index)
+    }
+
+    /// Begins a sync of this inode up to the position `end`, or of its whole disk. It ends after all writes that the disk has queued by then.
+    pub fn start_sync(&mut self, inode: usize, is_of_disk: bool, end: usize, now: i64) {
         if is_of_disk {
             let (disk, bandwidth) = (self.inodes[inode].disk, self.current_bandwidth());
             let bytes = self.inodes_of(disk).map(|it| it.take_dirty(&(0..usize::MAX))).sum();
             self.disks[disk].queue.occupy(bytes, bandwidth, now);
         } else {
-            self.write_back(inode, 0..usize::MAX, now);
+            self.write_back(inode, 0..end, now);
         }
     }
 

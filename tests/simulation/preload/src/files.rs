@@ -13,6 +13,9 @@ use crate::{baton, descriptors, threads};
 
 const BLOCK_BYTES: usize = 4_096;
 const DISK_BLOCKS: u64 = 1 << 24;
+/// The latency is log-normal. The spread is the standard deviation of its logarithm.
+const MEDIAN_LATENCY: i64 = 1_500 * MICROSECOND;
+const LATENCY_SPREAD: f64 = 0.7;
 
 /// A real path, relative to a directory's descriptor.
 #[derive(Clone, Copy)]
@@ -147,11 +150,11 @@ pub(crate) unsafe fn reserve(fd: i64, end: usize) -> Outcome {
     Ok(0)
 }
 
-/// Covers the changes before its start, and takes effect at its end.
-pub(crate) unsafe fn sync(fd: i64, is_of_disk: bool) -> Outcome {
+/// Covers the changes before its start, except the last appends from the position `end` on, and takes effect at its end.
+pub(crate) unsafe fn sync(fd: i64, is_of_disk: bool, end: usize) -> Outcome {
     let Ok(inode) = Name::of_descriptor(fd).inode() else { return Ok(0) };
-    let covered = world(|world| world.disks.changes().len());
-    world(|world| world.disks.start_sync(inode, is_of_disk, world.scheduler.now));
+    let covered = world(|world| world.disks.changes_before_appends(inode, end));
+    world(|world| world.disks.start_sync(inode, is_of_disk, end, world.scheduler.now));
     await_queue(world(|world| world.disks.queue(inode).busy_until));
     admit(inode, Event::Sync, false)?;
     if !is_of_disk {
@@ -178,12 +181,14 @@ pub(crate) unsafe fn write_back(fd: i64, start: usize, len: usize, flags: u32) -
     Ok(0)
 }
 
-/// Waits until `end`, and then for the disk's latency.
+/// Waits until `end`, and then for the disk's latency, which varies like that of the benchmarks' disk `uneven`.
 fn await_queue(end: i64) {
     if end > baton::now() {
         baton::block(Wait::Nothing, end);
     }
-    sleep_up_to(4 * MILLISECOND);
+    let [radius, angle]: [f64; 2] = world(|world| world.scheduler.random.random());
+    let normal = (-2.0 * (1.0 - radius).ln()).sqrt() * (std::f64::consts::TAU * angle).cos();
+    baton::sleep((MEDIAN_LATENCY as f64 * (LATENCY_SPREAD * normal).exp()) as i64);
 }
 
 /// Reports a writeback error of the file once to each descriptor.

@@ -3,6 +3,7 @@
 
 #![allow(non_upper_case_globals, reason = "libc's names of the system calls")]
 
+use std::cell::Cell;
 use std::ffi::c_void;
 use std::{mem, ptr, slice};
 
@@ -22,12 +23,23 @@ const HARMLESS: &[i64] = &[
     SYS_socketpair, SYS_poll, SYS_exit, SYS_exit_group,
 ];
 
+thread_local! {
+    /// The address and the descriptor of the thread's last shared and writable map.
+    static WRITABLE_MAP: Cell<(i64, i64)> = const { Cell::new((0, -1)) };
+}
+
 pub(crate) unsafe fn install() {
     let rule = |code: u32, k, jt, jf| sock_filter { code: code as u16, jt, jf, k };
     let load = |offset: usize| rule(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
     let allow_if = |value| [rule(BPF_JMP | BPF_JEQ | BPF_K, value, 0, 1), rule(BPF_RET, SECCOMP_RET_ALLOW, 0, 0)];
     let mut rules = vec![load(mem::offset_of!(seccomp_data, instruction_pointer))];
     rules.extend(allow_if((&raw const kernel::real_call_return).addr() as u32));
+    // A map is harmless, but a later `msync` must know the file of a shared and writable one.
+    let argument = |index: usize| load(mem::offset_of!(seccomp_data, args) + 8 * index);
+    let skip_unless = |value, rules| rule(BPF_JMP | BPF_JEQ | BPF_K, value, 0, rules);
+    rules.extend([load(mem::offset_of!(seccomp_data, nr)), skip_unless(SYS_mmap as u32, 5)]);
+    rules.extend([argument(2), skip_unless((PROT_READ | PROT_WRITE) as u32, 3)]);
+    rules.extend([argument(3), skip_unless(MAP_SHARED as u32, 1), rule(BPF_RET, SECCOMP_RET_TRAP, 0, 0)]);
     rules.push(load(mem::offset_of!(seccomp_data, nr)));
     rules.extend(HARMLESS.iter().flat_map(|number| allow_if(*number as u32)));
     rules.push(rule(BPF_RET, SECCOMP_RET_TRAP, 0, 0));
@@ -68,7 +80,13 @@ unsafe fn dispatch(number: i64, arguments @ [a, b, c, d, e, _]: [i64; 6]) -> Out
         SYS_ftruncate => files::resize(a, b),
         SYS_sync_file_range => files::write_back(a, b as usize, c as usize, d as u32),
         SYS_fallocate if b as i32 == FALLOC_FL_KEEP_SIZE => files::reserve(a, (c + d) as usize),
-        SYS_fsync | SYS_fdatasync | SYS_syncfs => files::sync(a, number == SYS_syncfs),
+        SYS_fsync | SYS_fdatasync | SYS_syncfs => files::sync(a, number == SYS_syncfs, usize::MAX),
+        SYS_mmap => call(number, &arguments).inspect(|address| WRITABLE_MAP.set((*address, e))),
+        SYS_msync => {
+            let (address, fd) = WRITABLE_MAP.get();
+            assert_eq!((a, c as i32), (address, MS_SYNC), "only the sync of a whole new map is simulated");
+            files::sync(fd, false, b as usize)
+        }
         SYS_open => files::open(path(a)?, b as i32, c),
         SYS_openat => files::open(Name::new(a, b)?, c as i32, d),
         SYS_mkdir => files::create_dir(path(a)?, b),
