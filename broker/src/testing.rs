@@ -197,7 +197,7 @@ impl TestBroker {
 pub(crate) fn dir_handle(dir: Arc<LogDir>, clock: Arc<Clock>) -> Arc<DirHandle> {
     DirHandle::start(
         dir,
-        Device::new(clock.clone(), 1 << 30),
+        Device::new(clock.clone(), 1 << 30, true),
         clock.clone(),
         Workers::unlimited(),
         Supervisor::new(clock),

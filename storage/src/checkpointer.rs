@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use crate::disk::Disk;
 use crate::journal::Key;
 use crate::log::Log;
-use crate::log::writeback::PendingSnapshots;
+use crate::log::writeback::{PendingSnapshots, Snapshot};
 use backlog::Backlog;
 use queue::Queue;
 pub(crate) use queue::{GROUP_LOGS, Group};
@@ -52,6 +52,19 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
+    /// Captures a recovery snapshot if one is due. Call it before the log's buffer is written for a flush.
+    pub(crate) fn capture_snapshot(&self, log: &Log) -> Option<Snapshot> {
+        let is_pending = self.snapshots.get(&log.key()).is_some_and(|(_, pending)| pending.has_uncommitted());
+        if is_pending { None } else { log.capture_snapshot() }
+    }
+
+    pub(crate) fn add_snapshot(&mut self, log: &Arc<Log>, snapshot: Option<Snapshot>) {
+        if let Some(snapshot) = snapshot {
+            let entry = self.snapshots.entry(log.key()).or_insert_with(|| (Arc::clone(log), Default::default()));
+            entry.1.add(snapshot);
+        }
+    }
+
     /// Notes which snapshots are flushed and committed by now, and drops the logs without any.
     pub(crate) fn advance_snapshots(&mut self) {
         self.snapshots.values_mut().for_each(|(log, snapshots)| snapshots.note_commits(log));
@@ -73,7 +86,12 @@ impl Checkpointer {
 
     pub(crate) fn add_bytes(&self, disk: &Disk, log: Key, bytes: u64) {
         let (_, limit) = self.backlog_and_limit(disk);
-        if self.queue.lock().add_bytes(log, bytes, limit) {
+        let mut queue = self.queue.lock();
+        let is_due = queue.add_bytes(log, bytes, limit);
+        let logs = queue.written_logs();
+        drop(queue);
+        self.backlog.lock().set_logs(logs);
+        if is_due {
             self.wake();
         }
     }

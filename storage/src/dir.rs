@@ -54,6 +54,7 @@ use crate::write_time::WriteTime;
 
 use closed::{take_closed_index, write_closed_index};
 pub use corruption::{DAMAGE_REPORT, DamagedRange};
+pub use flush::WrittenGroup;
 use flush::{SYNC_TOGETHER_MIN, flush_many, flush_together};
 pub use foreign::{UNFINISHED_IMPORT, has_unfinished_restore};
 pub use future::FutureLog;

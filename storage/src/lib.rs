@@ -101,7 +101,7 @@ pub use dir::{
     DAMAGE_REPORT, DamagedRange, FutureLog, Journaled, LoadedLog, LogDir, RecoveryProgress, UNFINISHED_IMPORT,
     cluster_id_of, same_directory,
 };
-pub use dir::{LogOrigin, StrayReach};
+pub use dir::{LogOrigin, StrayReach, WrittenGroup};
 pub use disk::{FileSystem, OpenMode, Operation, ProcessUsage, is_directory, map_budget, send_from_file};
 pub use disk::{MapFaults, check_records, copy_records, write_records};
 pub use disk::{Pacer, Permit, Work};

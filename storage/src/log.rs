@@ -74,7 +74,7 @@ use compaction_lock::CompactionLock;
 pub(crate) use corruption::{Damage, Hole};
 pub(crate) use directory::Directory;
 use due_work::DueWork;
-pub(crate) use flush::{EpochFile, FlushJob, Scope};
+pub(crate) use flush::{EpochFile, FlushJob, Scope, WrittenBack};
 use journaled::JournalState;
 pub(crate) use journaled::Tail;
 pub use keys::KeyEstimate;

@@ -321,7 +321,7 @@ impl Segment {
         let map = Map::new(&file, len.max(1) as usize, Arc::downgrade(&self.disk))
             .map_err(|e| StorageError::io("map", path, e))?;
         let index = if !sealed { MappedIndex::InMemory } else { self.map_index()? };
-        let mapped = Mapped { data: map.to_bytes(), map, index, usage: Usage::new() };
+        let mapped = Mapped { data: map.to_bytes(), map, index, usage: Usage::new(), reading_ahead: Mutex::default() };
         Ok(self.disk.maps.admit(self.mapped.get_or_init(Slot::empty), Arc::new(mapped)))
     }
 

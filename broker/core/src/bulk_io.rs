@@ -4,6 +4,10 @@
 //! All bulk IO is divided into *pieces*. The pieces in flight on a device fit its [`Window`], and the others wait in a [`FairQueue`].
 //! A piece is at most half of the window, so that one reaches the device while another completes.
 //!
+//! A sync needs no permit, so it must have little to write. Storage writes a log back in pieces first, and then syncs only what it has
+//! written back (`storage/src/dir/flush.rs`). So that the device does not idle meanwhile, the next logs are written back during that
+//! sync, and a replay is read ahead. Writers that are faster than the device are slowed (`storage/src/checkpointer/backlog.rs`).
+//!
 //! The journal's frames, the quorum's log, truncations, the last step of a move, `flush.messages`, startup and shutdown need no permit.
 //!
 //! # Invariants
@@ -24,12 +28,14 @@ use jackdaw_storage::Work;
 pub use fair_queue::Class;
 use fair_queue::FairQueue;
 pub use meter::Meter;
-use window::Window;
+use window::{LEAST, MOST, Window};
 
 /// A piece no longer counts once it has been in flight for this long while no other has ended.
 pub const OVERDUE: Duration = Duration::from_millis(100);
 /// A smaller operation takes as long as transferring this many bytes: 125 MB/s at 3,000 operations a second is 42 kB.
 const LEAST_COST: u64 = 32 << 10;
+/// A thread waits for its pieces in order, so a large one with one late operation would leave much of the window unused.
+const LARGEST_PIECE: u64 = 1 << 20;
 /// Writers may be this far ahead of the device, so that a short burst goes to memory.
 const BURST: Duration = Duration::from_secs(2);
 const LEAST_BURST_BYTES: u64 = 128 << 20;
@@ -45,9 +51,15 @@ pub struct Piece {
     pub bytes: u64,
     pub admitted_at: Duration,
     is_overdue: bool,
+    is_used: bool,
 }
 
 impl Piece {
+    /// Work on names, such as the removal of a file, requests one byte. Its duration shows nothing about the device.
+    fn is_transfer(&self) -> bool {
+        self.is_used && self.bytes > 1
+    }
+
     fn cost(&self) -> u64 {
         self.bytes.max(LEAST_COST)
     }
@@ -60,6 +72,7 @@ struct Request<T> {
 
 /// The bulk IO of one device. `T` wakes the caller of a request.
 pub struct Scheduler<T> {
+    is_paced: bool,
     window: Window,
     meter: Meter,
     waiting: FairQueue<PieceId, Request<T>>,
@@ -67,32 +80,35 @@ pub struct Scheduler<T> {
     /// The cost of the pieces in flight that are not overdue.
     used: u64,
     last_ended_at: Duration,
+    /// An operation that began before this time may have met more than the smallest window.
+    crowded_until: Duration,
     requests: u64,
 }
 
-impl<T> Default for Scheduler<T> {
-    fn default() -> Scheduler<T> {
+impl<T> Scheduler<T> {
+    /// Unless it `is_paced`, the window is always at its largest.
+    pub fn new(is_paced: bool) -> Scheduler<T> {
         Scheduler {
+            is_paced,
             window: Window::default(),
             meter: Meter::default(),
             waiting: FairQueue::default(),
             in_flight: BTreeMap::new(),
             used: 0,
             last_ended_at: Duration::ZERO,
+            crowded_until: Duration::ZERO,
             requests: 0,
         }
     }
-}
 
-impl<T> Scheduler<T> {
     /// The bytes that may be in flight.
     pub fn window(&self, now: Duration) -> u64 {
-        self.window.bytes(now)
+        if self.is_paced { self.window.bytes(now) } else { MOST }
     }
 
     /// The bytes that writers may be ahead of the device, but no more than `most`.
     pub fn burst_bytes(&self, most: u64) -> u64 {
-        self.window.transferred_in(BURST).map_or(most, |bytes| bytes.max(LEAST_BURST_BYTES).min(most))
+        self.meter.transferred_in(BURST).map_or(most, |bytes| bytes.max(LEAST_BURST_BYTES).min(most))
     }
 
     /// Queues a request. Call [`Scheduler::admit`] afterwards.
@@ -112,22 +128,22 @@ impl<T> Scheduler<T> {
         for piece in self.in_flight.values_mut().filter(is_due) {
             (piece.is_overdue, self.used) = (true, self.used - piece.cost());
         }
-        let window = self.window.bytes(now);
+        let window = self.window(now);
+        // A power of two, so that the kernel divides it into operations of their largest size.
+        let largest = LARGEST_PIECE.min(1 << (window / 2).ilog2());
+        let size = |request: &Request<T>| request.bytes.min(largest);
         loop {
-            let (free, size) = (window.saturating_sub(self.used), |request: &Request<T>| request.bytes.min(window / 2));
+            let free = window.saturating_sub(self.used);
             let cost = |request: &Request<T>| Some(size(request).max(LEAST_COST)).filter(|cost| *cost <= free);
             let Some((id, request)) = self.waiting.pop_if(cost) else { break };
-            let piece = Piece { bytes: size(&request), admitted_at: now, is_overdue: false };
-            if piece.bytes < request.bytes {
-                self.window.note_demand();
-            }
+            let piece = Piece { bytes: size(&request), admitted_at: now, is_overdue: false, is_used: true };
             self.meter.begin(now, piece.bytes);
             self.used += piece.cost();
             self.in_flight.insert(id, piece);
             wake(request.waiter);
         }
         if !self.waiting.is_empty() {
-            self.window.note_demand();
+            self.window.note_filled();
         }
     }
 
@@ -140,37 +156,54 @@ impl<T> Scheduler<T> {
     pub fn end(&mut self, now: Duration, id: PieceId) {
         let Some(piece) = self.in_flight.remove(&id) else { return self.waiting.remove(id) };
         self.last_ended_at = now;
-        self.window.note_transfer(now, piece.bytes);
+        if self.used > LEAST || piece.is_overdue {
+            self.crowded_until = self.crowded_until.max(now);
+        }
         self.used -= if piece.is_overdue { 0 } else { piece.cost() };
-        if let Some(time) = self.meter.end(now, piece.bytes) {
-            self.window.note_time_per_mib(time);
+        self.meter.end(now, piece.bytes);
+        if !piece.is_transfer() {
+            return;
+        }
+        self.note_latency(now, piece.admitted_at);
+        // By its cost, so that the window also suits many small pieces, which the device's operations a second limit.
+        self.window.note_transfer(now, self.busy_since(piece.admitted_at), piece.cost());
+    }
+
+    /// Ends an admitted request that has transferred nothing, and so shows nothing about the device.
+    pub fn end_unused(&mut self, now: Duration, id: PieceId) {
+        if let Some(piece) = self.in_flight.get_mut(&id) {
+            piece.is_used = false;
+        }
+        self.end(now, id);
+    }
+
+    /// Records a sync of a journal that `began` at that time. Its frame had `bulk_bytes` of heavy topics.
+    pub fn note_frame(&mut self, now: Duration, began: Duration, bulk_bytes: u64) {
+        let window = self.window.bytes(now);
+        if bulk_bytes >= window / 2 {
+            self.window.note_filled();
+        }
+        // A frame exceeds its budget by up to one tail, which must not keep it from ending a probe.
+        if bulk_bytes.min(window) > LEAST {
+            // The next frame is probably as large, and it is not known until it ends.
+            self.crowded_until = now + 2 * self.window.allowed_delay();
+        }
+        self.note_latency(now, began);
+        if bulk_bytes > 0 {
+            self.window.note_transfer(now, self.busy_since(began), bulk_bytes);
         }
     }
 
-    /// Must follow each journal sync, whose frame had `bulk_bytes` of heavy topics.
-    pub fn note_journaled(&mut self, now: Duration, bulk_bytes: u64) {
-        self.window.note_transfer(now, bulk_bytes);
-    }
-
-    /// Must precede a journal sync with small commits. Returns the bulk bytes in flight, for [`Scheduler::end_small_sync`].
-    pub fn begin_small_sync(&self) -> u64 {
-        self.used
-    }
-
-    /// Steers the window by a journal sync with small commits, which began with `ahead` bulk bytes in flight. Its frame had `bulk_bytes`
-    /// of heavy topics, which may have wanted more.
-    pub fn end_small_sync(
-        &mut self,
-        now: Duration,
-        duration: Duration,
-        ahead: u64,
-        (bulk_bytes, has_more): (u64, bool),
-    ) {
-        if has_more {
-            self.window.note_demand();
+    fn note_latency(&mut self, now: Duration, began: Duration) {
+        if self.used <= LEAST && began >= self.crowded_until {
+            self.window.note_latency(now - began);
         }
-        let in_frame = bulk_bytes.min(self.window.bytes(now));
-        self.window.note_sync(now, duration, ahead.max(self.used).max(in_frame));
+    }
+
+    /// Since when the device has been busy without a gap, if an operation that ends now `began` at that time.
+    fn busy_since(&self, began: Duration) -> Duration {
+        let others = self.in_flight.values().filter(|piece| piece.is_transfer() && !piece.is_overdue);
+        others.map(|piece| piece.admitted_at).fold(began, Duration::min)
     }
 }
 

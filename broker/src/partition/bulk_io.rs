@@ -1,6 +1,7 @@
 //! Drives the [scheduler](jackdaw_broker_core::bulk_io) of each device for the threads that do bulk IO, and measures each log
 //! directory's part in it.
 
+use std::cell::{Cell, OnceCell};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -25,8 +26,9 @@ pub(crate) struct Device {
 }
 
 impl Device {
-    pub(crate) fn new(clock: Arc<Clock>, most_burst_bytes: u64) -> Arc<Device> {
-        let (scheduler, window, burst_bytes) = Default::default();
+    pub(crate) fn new(clock: Arc<Clock>, most_burst_bytes: u64, is_paced: bool) -> Arc<Device> {
+        let scheduler = Mutex::new(Scheduler::new(is_paced));
+        let (window, burst_bytes) = Default::default();
         let device = Device { clock, scheduler, most_burst_bytes, window, burst_bytes };
         device.admit(&mut device.scheduler.lock());
         Arc::new(device)
@@ -67,11 +69,10 @@ pub(crate) struct BulkIo {
     pub(super) resumed: Notify,
 }
 
-/// A sync of the journal, which may steer the device's window.
+/// A sync of the journal, which shows the device's latency or its bandwidth.
 pub(super) struct JournalSync<'a> {
     device: &'a Device,
     began: Duration,
-    ahead: u64,
 }
 
 impl BulkIo {
@@ -80,11 +81,9 @@ impl BulkIo {
     }
 
     pub(super) fn begin_journal_sync(&self) -> JournalSync<'_> {
-        let mut scheduler = self.device.scheduler.lock();
         // The frame's size depends on the window, which has shrunk if the device was idle.
-        self.device.admit(&mut scheduler);
-        let ahead = scheduler.begin_small_sync();
-        JournalSync { device: &self.device, began: self.device.clock.monotonic(), ahead }
+        self.device.admit(&mut self.device.scheduler.lock());
+        JournalSync { device: &self.device, began: self.device.clock.monotonic() }
     }
 
     pub(crate) fn totals(&self, class: Class) -> Totals {
@@ -109,13 +108,10 @@ impl BulkIo {
 }
 
 impl JournalSync<'_> {
-    /// Ends a sync that had `bulk_bytes` of heavy topics. `has_more` if some of theirs must wait for the next one.
-    pub(super) fn end(self, had_small_commits: bool, bulk_bytes: u64, has_more: bool) {
-        let (mut scheduler, now) = (self.device.scheduler.lock(), self.device.clock.monotonic());
-        scheduler.note_journaled(now, bulk_bytes);
-        if had_small_commits {
-            scheduler.end_small_sync(now, now - self.began, self.ahead, (bulk_bytes, has_more));
-        }
+    /// Ends a sync that had `bulk_bytes` of heavy topics.
+    pub(super) fn end(self, bulk_bytes: u64) {
+        let mut scheduler = self.device.scheduler.lock();
+        scheduler.note_frame(self.device.clock.monotonic(), self.began, bulk_bytes);
         self.device.admit(&mut scheduler);
     }
 }
@@ -131,7 +127,16 @@ impl Pacer for BulkIo {
         let mut scheduler = self.device.scheduler.lock();
         let (requested_at, id) = (device.clock.monotonic(), scheduler.request(work, topic, bytes, waiter.clone()));
         device.admit(&mut scheduler);
-        Box::new(Request { device, measured, waiter, work, id, requested_at, piece: Default::default() })
+        Box::new(Request {
+            device,
+            measured,
+            waiter,
+            work,
+            id,
+            requested_at,
+            piece: OnceCell::new(),
+            is_used: Cell::new(true),
+        })
     }
 
     fn window(&self) -> u64 {
@@ -155,7 +160,8 @@ struct Request {
     id: PieceId,
     requested_at: Duration,
     /// Set once the caller has waited for it.
-    piece: std::cell::OnceCell<Piece>,
+    piece: OnceCell<Piece>,
+    is_used: Cell<bool>,
 }
 
 impl Request {
@@ -190,12 +196,20 @@ impl Permit for Request {
         };
         self.piece.get_or_init(begin).bytes
     }
+
+    fn mark_unused(&self) {
+        self.is_used.set(false);
+    }
 }
 
 impl Drop for Request {
     fn drop(&mut self) {
         let (mut scheduler, now) = (self.device.scheduler.lock(), self.device.clock.monotonic());
-        scheduler.end(now, self.id);
+        if self.is_used.get() {
+            scheduler.end(now, self.id);
+        } else {
+            scheduler.end_unused(now, self.id);
+        }
         self.device.admit(&mut scheduler);
         drop(scheduler);
         if let Some(piece) = self.piece.get().filter(|_| self.work != Work::Deletion) {

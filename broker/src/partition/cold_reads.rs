@@ -103,33 +103,51 @@ pub(super) struct Load {
     /// The fetch offset from which records are loaded.
     pub(super) offset: i64,
     is_done: Arc<AtomicBool>,
-    task: AbortHandle,
+    /// The task that waits for the permits, if they were not free.
+    queued: Option<AbortHandle>,
+}
+
+/// Dropping it ends a load, so that its fetch also continues after a panic.
+struct Completion {
+    is_done: Arc<AtomicBool>,
+    waiter: Arc<FetchWaiter>,
+}
+
+impl Drop for Completion {
+    fn drop(&mut self) {
+        self.is_done.store(true, Ordering::Release);
+        self.waiter.wake();
+    }
 }
 
 impl Load {
-    /// Starts `work`, and wakes `waiter` when it is done.
-    pub(super) fn start(
+    /// Starts `work`, and wakes `waiter` when it is done. The function that it returns then reads ahead, unless the topic's loads
+    /// occupy all their threads: those keep the disk busy, and reading ahead in thousands of partitions would flood the page cache.
+    pub(super) fn start<F: FnOnce()>(
         permits: Permits,
         offset: i64,
         waiter: Arc<FetchWaiter>,
-        work: impl FnOnce() + Send + 'static,
+        work: impl FnOnce() -> F + Send + 'static,
     ) -> Load {
         let is_done = Arc::new(AtomicBool::new(false));
-        let done = is_done.clone();
-        // Start the read here, not in the task: the response may be sent, and this load dropped, before the task is first polled.
-        let started = match permits.try_acquire() {
-            Some(acquired) => Ok(start(Some(acquired), work)),
-            None => Err(work),
-        };
-        let task = spawn::task(async move {
-            match started {
-                Ok(thread) => drop(thread.await),
-                Err(work) => permits.run(work).await,
+        let completion = Completion { is_done: is_done.clone(), waiter };
+        let threads = permits.0.clone();
+        let work = move || {
+            let read_ahead = work();
+            drop(completion);
+            if threads.iter().all(|threads| threads.available_permits() > 0) {
+                read_ahead();
             }
-            done.store(true, Ordering::Release);
-            waiter.wake();
-        });
-        Load { offset, is_done, task: task.abort_handle() }
+        };
+        // Start the read here, not in a task: the response may be sent, and this load dropped, before the task is first polled.
+        let queued = match permits.try_acquire() {
+            Some(acquired) => {
+                drop(start(Some(acquired), work));
+                None
+            }
+            None => Some(spawn::task(permits.run(work)).abort_handle()),
+        };
+        Load { offset, is_done, queued }
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -139,7 +157,7 @@ impl Load {
 
 impl Drop for Load {
     fn drop(&mut self) {
-        self.task.abort();
+        self.queued.iter().for_each(AbortHandle::abort);
     }
 }
 

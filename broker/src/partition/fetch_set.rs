@@ -381,7 +381,10 @@ impl FetchSet {
                 let bytes = max_bytes.min(partition.log().loadable_bytes(offset));
                 loadable = loadable.saturating_sub(bytes.max(LOAD_MIN_BYTES));
                 let (permits, bound) = (cold_reads.permits(&partition, reader), read.bound);
-                let work = move || partition.load_records(reader, offset, max_bytes, bound, read_committed);
+                let work = move || {
+                    partition.load_records(reader, offset, max_bytes, bound, read_committed);
+                    move || partition.read_ahead(reader, offset, max_bytes)
+                };
                 member.load = Some(Box::new(Load::start(permits, offset, self.waiter.clone(), work)));
             }
             round.visits.push(Visit { slot, result: Ok(read), is_idle });

@@ -20,8 +20,10 @@ pub(super) enum SyncJob {
     Journal,
     /// Syncs the files of logs that could not be synced through the journal. These logs are divided among the free threads.
     Flush,
-    /// The same for the logs of one topic that has much to write. These jobs have their own threads, so they delay no small flush.
-    Bulk(Arc<str>),
+    /// The same for the logs of topics that have much to write. These jobs have their own threads, so they delay no small flush.
+    /// One thread can fill the device's window, so a job takes all waiting logs of its topic. The threads that this leaves free write
+    /// back the next logs during its sync. A job takes several topics only if more are waiting than threads are free.
+    Bulk(Vec<Arc<str>>),
 }
 
 /// A log that needs a flush, with its topic and the bytes to write.
@@ -42,10 +44,9 @@ impl<T> Flushes<T> {
         !self.logs.is_empty() && self.running < threads
     }
 
-    fn start(&mut self, threads: usize) -> Vec<T> {
-        let share = self.logs.len().div_ceil(threads - self.running);
+    fn start(&mut self, most_logs: usize) -> impl Iterator<Item = T> {
         self.running += 1;
-        self.logs.drain(..share.min(FLUSH_LOGS_MAX)).collect()
+        self.logs.drain(..most_logs.min(self.logs.len()))
     }
 }
 
@@ -99,13 +100,28 @@ impl<T> FlushScheduler<T> {
             return Some((SyncJob::Journal, std::mem::take(&mut self.asked)));
         }
         if self.small.can_start(SYNC_THREADS) {
-            return Some((SyncJob::Flush, self.small.start(SYNC_THREADS)));
+            let share = self.small.logs.len().div_ceil(SYNC_THREADS - self.small.running);
+            return Some((SyncJob::Flush, self.small.start(share.min(FLUSH_LOGS_MAX)).collect()));
         }
-        let (topic, mut flushes) = self.bulk.remove(self.next_bulk()?)?;
-        let logs = flushes.start(TOPIC_THREADS);
-        self.bulk.push_back((topic.clone(), flushes));
+        self.next_bulk()?;
+        Some(self.take_bulk())
+    }
+
+    fn take_bulk(&mut self) -> (SyncJob, Vec<T>) {
+        let waiting = self.bulk.iter().filter(|(_, flushes)| flushes.can_start(TOPIC_THREADS)).count();
+        let share = waiting.div_ceil(SYNC_THREADS - self.bulk_running);
+        let mut topics = Vec::new();
+        let mut logs = Vec::new();
+        while topics.len() < share
+            && logs.len() < FLUSH_LOGS_MAX
+            && let Some((topic, mut flushes)) = self.next_bulk().and_then(|at| self.bulk.remove(at))
+        {
+            logs.extend(flushes.start(FLUSH_LOGS_MAX - logs.len()));
+            topics.push(topic.clone());
+            self.bulk.push_back((topic, flushes));
+        }
         self.bulk_running += 1;
-        Some((SyncJob::Bulk(topic), logs))
+        (SyncJob::Bulk(topics), logs)
     }
 
     /// Ends a job. The logs that it has `postponed` go first in the journal's next job, and those in `left` are queued for a flush.
@@ -113,10 +129,10 @@ impl<T> FlushScheduler<T> {
         match job {
             SyncJob::Journal => self.is_journal_running = false,
             SyncJob::Flush => self.small.running -= 1,
-            SyncJob::Bulk(topic) => {
+            SyncJob::Bulk(topics) => {
                 self.bulk_running -= 1;
                 self.bulk.retain_mut(|(other, flushes)| {
-                    flushes.running -= usize::from(other == topic);
+                    flushes.running -= usize::from(topics.contains(other));
                     flushes.running > 0 || !flushes.logs.is_empty()
                 });
             }

@@ -237,9 +237,11 @@ impl Flusher {
     fn journal(&self, job: &mut RunningJob<'_>) {
         let (logs, frames, sync) = (begin(&job.wanted), self.dir.journal_frames(), self.bulk_io.begin_journal_sync());
         let has_synced = || self.dir.journal_frames() != frames;
-        let (Journaled { done, mut left, postponed, has_light_topic, bulk_bytes }, duration) =
+        let (Journaled { done, mut left, postponed, bulk_bytes }, duration) =
             self.measure(self.delays_commits(&job.wanted), || self.dir.journal(&logs), has_synced);
-        sync.end(has_light_topic && has_synced(), bulk_bytes, !postponed.is_empty());
+        if has_synced() {
+            sync.end(bulk_bytes);
+        }
         if !done.is_empty() {
             self.journal_syncs.record(duration);
         }
@@ -266,9 +268,9 @@ impl Flusher {
         let (logs, stopwatch, delays_commits) = (begin(wanted), self.clock.stopwatch(), self.delays_commits(wanted));
         let commit_syncs = delays_commits.then_some(&self.health.commit_syncs);
         commit_syncs.inspect(|syncs| syncs.lock().begin_writeback());
-        self.dir.write_back(&logs);
+        let written = self.dir.write_back(logs);
         commit_syncs.inspect(|syncs| syncs.lock().end_writeback());
-        let (results, _) = self.measure(delays_commits, || self.dir.flush_written(&logs), || true);
+        let (results, _) = self.measure(delays_commits, || self.dir.flush_written(&written), || true);
         self.log_syncs.record(stopwatch.elapsed());
         report(wanted, results);
     }

@@ -444,7 +444,7 @@ impl Partition {
     /// Errors are ignored: an I/O error takes the directory offline, and any other error recurs when the response is read.
     pub(crate) fn load_records(&self, reader: Reader, offset: i64, max_bytes: usize, bound: i64, read_committed: bool) {
         let log = Arc::clone(&self.log());
-        log.load(offset, max_bytes, if reader == Reader::Replica { Work::ReplicaRead } else { Work::ConsumerRead });
+        log.load(offset, max_bytes, work_of(reader));
         let Ok(slice) = log.read(offset, max_bytes, true, bound) else { return };
         slice.populate();
         if read_committed {
@@ -452,6 +452,15 @@ impl Partition {
             let _ = aborted(&log, &slice.bytes, offset);
         }
     }
+
+    /// Loads the records of the reads that will probably follow this one. It blocks on the disk.
+    pub(super) fn read_ahead(&self, reader: Reader, offset: i64, max_bytes: usize) {
+        Arc::clone(&self.log()).read_ahead(offset, max_bytes, work_of(reader));
+    }
+}
+
+fn work_of(reader: Reader) -> Work {
+    if reader == Reader::Replica { Work::ReplicaRead } else { Work::ConsumerRead }
 }
 
 /// Sets the records of `read`, or marks it as cold.

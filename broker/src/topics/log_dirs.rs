@@ -85,8 +85,8 @@ pub(crate) fn open(config: &Config, clock: &Arc<Clock>, supervisor: &Arc<Supervi
     for (path, opened) in open_all(config, clock, &mut cluster_id) {
         match opened {
             Ok(dir) => {
-                let device =
-                    devices.entry(dir.device()).or_insert_with(|| Device::new(clock.clone(), burst_bytes)).clone();
+                let new_device = || Device::new(clock.clone(), burst_bytes, config.log_io_pacing_enable);
+                let device = devices.entry(dir.device()).or_insert_with(new_device).clone();
                 dir_handles.push(DirHandle::start(
                     Arc::new(dir),
                     device,

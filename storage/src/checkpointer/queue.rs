@@ -74,6 +74,11 @@ impl Queue {
         }
     }
 
+    /// The number of logs that have reported bytes since they were last taken.
+    pub(crate) fn written_logs(&self) -> usize {
+        self.unflushed.len()
+    }
+
     pub(crate) fn changed_logs(&self) -> Vec<Key> {
         self.changed.iter().map(|(log, _)| log.clone()).collect()
     }

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::LogDir;
-use super::flush::{flush_group, flush_in_groups, unless_gone};
+use super::flush::{WrittenGroup, flush_in_groups, unless_gone};
 use crate::checkpointer::{Group, Progress};
 use crate::disk::{Work, Writeback};
 use crate::error::StorageError;
 use crate::journal::{Key, Urgency};
 use crate::log::Log;
+use crate::log::writeback::Snapshot;
 
 /// The offset checkpoint files are written after this many flushed bytes.
 const CHECKPOINT_BYTES: u64 = 128 << 20;
@@ -23,6 +24,14 @@ const CHECKPOINT_BYTES_PER_LOG: u64 = 16 << 10;
 const JOURNAL_PERIODS: u32 = 15;
 /// The dirty bytes of a log that are written back before its flush. Fewer would cost more operations, and with more, its flush is due.
 const WRITEBACK_BYTES: Range<u64> = 128 << 10..4 << 20;
+
+/// A group that was taken from the queue and written back.
+struct DueGroup {
+    written: WrittenGroup,
+    /// For each log, the recovery snapshot from before its writeback, if one was due.
+    snapshots: Vec<Option<Snapshot>>,
+    bytes: u64,
+}
 
 impl LogDir {
     /// Sets the callback that signals that [`LogDir::run_checkpointer`] is due. It may run under a log's lock.
@@ -37,22 +46,11 @@ impl LogDir {
         let progress = &mut *shared.checkpointer.progress.lock();
         progress.snapshots.retain(|_, (log, _)| !log.is_deleted() && !log.is_moved());
         progress.snapshots.values_mut().for_each(|(log, snapshots)| snapshots.store(log));
-        let tended = loop {
-            shared.disk.check_open()?;
-            self.close_excess_files();
-            let period = shared.disk.period.load(Ordering::Relaxed);
-            if std::mem::replace(&mut progress.written_period, period) != period {
-                self.write_back_changed();
-            }
-            // A failure to reuse a journal file must not stop the flushes.
-            let tended = self.reuse_journal(progress, period);
-            let journal = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
-            let (backlog, limit) = shared.checkpointer.backlog_and_limit(&shared.disk);
-            let Some(group) = queue.lock().take_group(period, journal, limit) else { break tended };
-            // Writers wait for an urgent flush, or soon will.
-            let is_urgent = journal.1 == Urgency::High || backlog >= limit / 2;
-            self.flush_due(progress, &group, if is_urgent { Work::Flush } else { Work::Checkpoint })?;
-        };
+        let mut unsynced = None;
+        let tended = self.flush_due(progress, &mut unsynced);
+        // After an error, a group may have left the queue without its sync.
+        unsynced.iter().flat_map(|due| due.written.logs()).for_each(|log| log.flush_in_background());
+        let tended = tended?;
         progress.advance_snapshots();
         let is_waiting = !progress.snapshots.is_empty() || !queue.lock().numbers().is_empty();
         tended.map(|()| is_waiting || shared.journal.used_and_total_bytes().0 > 0)
@@ -78,16 +76,60 @@ impl LogDir {
         journal.erase_unused(&self.shared.disk)
     }
 
-    fn flush_due(&self, progress: &mut Progress, group: &Group, work: Work) -> Result<(), StorageError> {
-        let (shared, mut logs) = (&self.shared, self.named(&group.old));
+    /// Flushes groups until no log is due. The inner result is that of reusing a journal file, whose failure must not stop the flushes.
+    fn flush_due(
+        &self,
+        progress: &mut Progress,
+        unsynced: &mut Option<DueGroup>,
+    ) -> Result<Result<(), StorageError>, StorageError> {
+        let shared = &self.shared;
+        loop {
+            shared.disk.check_open()?;
+            self.close_excess_files();
+            let period = shared.disk.period.load(Ordering::Relaxed);
+            if std::mem::replace(&mut progress.written_period, period) != period {
+                self.write_back_changed();
+            }
+            let tended = self.reuse_journal(progress, period);
+            let journal = progress.journal_mark.zip(shared.journal.urgency()).unwrap_or((0, Urgency::Low));
+            let (backlog, limit) = shared.checkpointer.backlog_and_limit(&shared.disk);
+            let group = shared.checkpointer.queue.lock().take_group(period, journal, limit);
+            let Some(group) = group else {
+                let Some(last) = unsynced.take() else { return Ok(tended) };
+                self.sync_due(progress, last)?;
+                continue;
+            };
+            // Writers wait for an urgent flush, or soon will.
+            let is_urgent = journal.1 == Urgency::High || backlog >= limit / 2;
+            let logs = self.dequeue(&group);
+            let snapshots = Vec::from_iter(logs.iter().map(|log| progress.capture_snapshot(log)));
+            let work = if is_urgent { Work::Flush } else { Work::Checkpoint };
+            // The disk would idle during a sync, which writes almost nothing.
+            std::thread::scope(|scope| {
+                let sync = unsynced.take().map(|previous| scope.spawn(|| self.sync_due(progress, previous)));
+                let written = WrittenGroup::write_back(&shared.disk, logs, work);
+                *unsynced = Some(DueGroup { written, snapshots, bytes: group.bytes });
+                sync.map_or(Ok(()), |sync| sync.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            })?;
+            if let Some(due) = unsynced.take_if(|_| !is_urgent) {
+                self.sync_due(progress, due)?;
+            }
+        }
+    }
+
+    fn dequeue(&self, group: &Group) -> Vec<Arc<Log>> {
+        let mut logs = self.named(&group.old);
         logs.iter().for_each(|log| log.note_dequeued());
         logs.extend(self.named(&group.large));
-        for log in &logs {
-            let pending = progress.snapshots.entry(log.key()).or_insert_with(|| (Arc::clone(log), Default::default()));
-            pending.1.capture(&pending.0);
-        }
+        logs
+    }
+
+    fn sync_due(&self, progress: &mut Progress, group: DueGroup) -> Result<(), StorageError> {
+        let shared = &self.shared;
+        let logs = group.written.logs();
+        logs.iter().zip(group.snapshots).for_each(|(log, snapshot)| progress.add_snapshot(log, snapshot));
         let mut flushed = Ok(());
-        for (at, result) in flush_group(&shared.disk, &logs, work) {
+        for (at, result) in group.written.sync_written(&shared.disk) {
             let result = result.or_else(|error| {
                 // One log needs far fewer descriptors than a group.
                 if !error.is_want_of_descriptors() {
@@ -119,8 +161,9 @@ impl LogDir {
         let logs = self.shared.checkpointer.queue.lock().changed_logs();
         let mut writeback = Writeback::new(&self.shared.disk, Work::Checkpoint);
         for log in self.named(&logs) {
-            let file = log.dirty_file().filter(|file| WRITEBACK_BYTES.contains(&file.unwritten_bytes()));
-            file.inspect(|file| writeback.add(log.topic(), file));
+            if let Some(file) = log.dirty_file().filter(|file| WRITEBACK_BYTES.contains(&file.unwritten_bytes())) {
+                writeback.add_front(log.topic(), &file, file.unwritten().end, |bytes| log.note_written_back(bytes));
+            }
         }
     }
 

@@ -10,17 +10,17 @@ use super::parallel::in_parallel;
 use crate::checkpointer::GROUP_LOGS;
 use crate::disk::{Disk, Work, Writeback};
 use crate::error::StorageError;
-use crate::log::{EpochFile, FlushJob, Log, Scope};
+use crate::log::{EpochFile, FlushJob, Log, Scope, WrittenBack};
 
 /// The number of file syncs that run concurrently.
 pub(super) const SYNCS_AT_ONCE: usize = 8;
 /// Above this many dirty logs, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
-/// A writeback leaves this many bytes to the sync, if its writer appends as many during each pass.
-const STEADY_BYTES: u64 = 1 << 20;
 
 /// The result of each log's flush, with the log's index in the input, in any order.
 type Flushed = Vec<(usize, Result<i64, StorageError>)>;
+/// A log's index in the input, and how much of it to flush.
+type Scoped<'a> = (usize, &'a Log, Scope<'a>);
 /// A log's index in the input, and its flush job, whose files are written but not synced yet.
 type Staged<'a> = (usize, FlushJob<'a>, EpochFile);
 
@@ -33,11 +33,7 @@ pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), Stor
 }
 
 pub(super) fn flush_in_groups(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
-    in_batches(logs, GROUP_LOGS, |group| {
-        // The flush meets the errors again.
-        write_back(disk, group, work);
-        flush_written(group)
-    })
+    in_batches(logs, GROUP_LOGS, |group| WrittenGroup::write_back(disk, group.to_vec(), work).sync_all(disk))
 }
 
 fn in_batches(logs: &[Arc<Log>], size: usize, flush: impl Fn(&[Arc<Log>]) -> Flushed) -> Flushed {
@@ -45,46 +41,59 @@ fn in_batches(logs: &[Arc<Log>], size: usize, flush: impl Fn(&[Arc<Log>]) -> Flu
     logs.chunks(size).enumerate().flat_map(results).collect()
 }
 
-/// Writes back the files of a group, and returns the logs for which that failed. A sync also writes what was appended meanwhile, so
-/// this follows the writers until little is left. They cannot outrun it, because they are [held back](Log::is_held_back).
-pub(super) fn write_back(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
-    let mut writeback = Writeback::new(disk, work);
-    let failures =
-        logs.iter().enumerate().filter_map(|(at, log)| Some((at, Err(log.write_back(&mut writeback).err()?))));
-    let (failures, mut followed, mut before) = (failures.collect(), 0, u64::MAX);
-    writeback.finish();
-    while let Some(pacer) = disk.pacer().filter(|_| disk.failure().is_none()) {
-        let left: u64 = logs.iter().map(|log| log.unwritten_bytes()).sum();
-        followed += left;
-        let is_steady = (std::mem::replace(&mut before, left)..=STEADY_BYTES).contains(&left);
-        // The last limit is for the few writers that do not wait, such as coordinators.
-        if left <= pacer.window() / 2 || is_steady || followed > 2 * pacer.burst_bytes() {
-            break;
+/// Logs whose files are written back, and wait for their sync.
+pub struct WrittenGroup {
+    logs: Vec<Arc<Log>>,
+    written: Vec<Result<WrittenBack, StorageError>>,
+}
+
+impl WrittenGroup {
+    pub(super) fn write_back(disk: &Disk, logs: Vec<Arc<Log>>, work: Work) -> WrittenGroup {
+        let mut writeback = Writeback::new(disk, work);
+        let mut written = Vec::from_iter(logs.iter().map(|log| log.write_back(&mut writeback)));
+        for (log, written) in logs.iter().zip(&mut written) {
+            // The sync of a rolled segment would write all that it has received meanwhile.
+            if written.as_ref().is_ok_and(|written| log.has_changed_since(written)) {
+                *written = log.write_back(&mut writeback);
+            }
         }
-        logs.iter().for_each(|log| _ = log.dirty_file().inspect(|file| writeback.add(log.topic(), file)));
-        writeback.finish();
+        WrittenGroup { logs, written }
     }
-    failures
-}
 
-/// Flushes a group after its [`write_back`].
-pub(super) fn flush_written(logs: &[Arc<Log>]) -> Flushed {
-    match logs {
-        [log] => vec![(0, log.flush())],
-        _ => sync_group(logs.iter().map(|log| &**log).enumerate().collect(), Scope::All),
+    pub(super) fn logs(&self) -> &[Arc<Log>] {
+        &self.logs
+    }
+
+    /// Syncs at least all records that were appended before the writeback.
+    pub(super) fn sync_all(&self, disk: &Disk) -> Flushed {
+        // The flush meets the errors of the writeback again.
+        match self.scopes(disk, Scope::All)[..] {
+            [(at, log, scope)] => vec![(at, log.flush_scope(scope))],
+            ref logs => sync_group(logs),
+        }
+    }
+
+    /// The same in the background, without the records that were buffered meanwhile.
+    pub(super) fn sync_written(&self, disk: &Disk) -> Flushed {
+        let mut logs = self.scopes(disk, Scope::Written);
+        logs.retain(|(at, ..)| self.written[*at].is_ok());
+        let failures =
+            self.written.iter().enumerate().filter_map(|(at, it)| Some((at, Err(it.as_ref().err()?.clone()))));
+        failures.chain(sync_group(&logs)).collect()
+    }
+
+    /// What was appended since the writeback shares the sync, as far as `wider` reaches, unless it is much. The sync would write it
+    /// at once, and small commits would wait behind it.
+    fn scopes<'a>(&'a self, disk: &Disk, wider: Scope<'a>) -> Vec<Scoped<'a>> {
+        let appended: u64 = self.logs.iter().map(|log| log.unwritten_bytes()).sum();
+        let is_much = disk.pacer().is_some_and(|pacer| appended > pacer.window() / 4);
+        let scope = |at: usize| self.written[at].as_ref().ok().filter(|_| is_much).map_or(wider, Scope::Until);
+        self.logs.iter().enumerate().map(|(at, log)| (at, &**log, scope(at))).collect()
     }
 }
 
-/// Flushes a group in the background, without the records that are buffered meanwhile.
-pub(super) fn flush_group(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
-    let mut results = write_back(disk, logs, work);
-    let written = logs.iter().map(|log| &**log).enumerate().filter(|(at, _)| results.iter().all(|it| it.0 != *at));
-    results.extend(sync_group(written.collect(), Scope::Written));
-    results
-}
-
-fn sync_group(logs: Vec<(usize, &Log)>, scope: Scope) -> Flushed {
-    flush_with(logs, scope, |staged| {
+fn sync_group(logs: &[Scoped<'_>]) -> Flushed {
+    flush_with(logs, |staged| {
         let jobs = Vec::from_iter(staged.iter().map(|(_, job, _)| job));
         jobs.iter().for_each(|job| job.start_writeback_of_epochs());
         let sync = |range: Range<usize>| jobs[range].iter().try_for_each(|job| job.sync_staged());
@@ -109,7 +118,8 @@ pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
         return flush_in_groups(disk, logs, Work::Flush);
     }
     in_batches(logs, disk.files.batch_size(), |batch| {
-        flush_with(batch.iter().map(|log| &**log).enumerate().collect(), Scope::All, |staged| {
+        let logs = Vec::from_iter(batch.iter().enumerate().map(|(at, log)| (at, &**log, Scope::All)));
+        flush_with(&logs, |staged| {
             disk.sync_file_system()?;
             if commit_epochs(staged)? {
                 disk.sync_file_system()?;
@@ -120,16 +130,12 @@ pub(super) fn flush_together(disk: &Disk, logs: &[Arc<Log>]) -> Flushed {
 }
 
 /// Writes the files that each log's flush must sync, calls `sync` once for all logs, and completes the flushes if it succeeds.
-fn flush_with(
-    logs: Vec<(usize, &Log)>,
-    scope: Scope,
-    sync: impl FnOnce(&[Staged<'_>]) -> Result<(), StorageError>,
-) -> Flushed {
+fn flush_with(logs: &[Scoped<'_>], sync: impl FnOnce(&[Staged<'_>]) -> Result<(), StorageError>) -> Flushed {
     let (mut results, mut staged) = (Vec::with_capacity(logs.len()), Vec::with_capacity(logs.len()));
     let mut busy = Vec::new(); // logs that another thread is flushing, or that are listed twice
-    for (at, log) in logs {
+    for &(at, log, scope) in logs {
         match log.try_flush_job(scope) {
-            None => busy.push((at, log)),
+            None => busy.push((at, log, scope)),
             Some(Err(error)) => results.push((at, Err(error))),
             Some(Ok(job)) => match job.stage() {
                 Ok(epochs) => staged.push((at, job, epochs)),
@@ -142,7 +148,7 @@ fn flush_with(
         Ok(()) => (at, Ok(job.finish(epochs))),
         Err(error) => (at, Err(job.give_back(error))),
     }));
-    results.extend(busy.into_iter().map(|(at, log)| (at, log.flush())));
+    results.extend(busy.into_iter().map(|(at, log, scope)| (at, log.flush_scope(scope))));
     results
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::LogDir;
-use super::flush::{flush_in_groups, flush_written, unless_gone, write_back};
+use super::flush::{WrittenGroup, flush_in_groups, unless_gone};
 use super::shared::Shared;
 use crate::disk::Work;
 use crate::error::StorageError;
@@ -23,9 +23,7 @@ pub struct Journaled {
     pub left: Vec<usize>,
     /// The indexes of the logs that must wait for the next call, because their topics have more bytes than the device's window.
     pub postponed: Vec<usize>,
-    /// Whether a topic with few bytes was journaled.
-    pub has_light_topic: bool,
-    /// The journaled bytes of the other topics.
+    /// The journaled bytes of the topics that have many.
     pub bulk_bytes: u64,
 }
 
@@ -69,7 +67,6 @@ impl LogDir {
                     self.commit_frame(std::mem::take(&mut tails), std::mem::take(&mut len), &mut journaled);
                 }
                 len += entries_len;
-                journaled.has_light_topic |= choice == Choice::Light;
                 journaled.bulk_bytes += if choice == Choice::Bulk { bytes } else { 0 };
                 tails.push((at, tail));
             }
@@ -107,14 +104,13 @@ impl LogDir {
     }
 
     /// The first step of [`LogDir::flush_in_groups`] for one group of at most 64 logs, which waits for its turns at the device.
-    pub fn write_back(&self, logs: &[Arc<Log>]) {
-        // The flush meets the errors again.
-        write_back(&self.shared.disk, logs, Work::Flush);
+    pub fn write_back(&self, logs: Vec<Arc<Log>>) -> WrittenGroup {
+        WrittenGroup::write_back(&self.shared.disk, logs, Work::Flush)
     }
 
-    /// The second step, which waits only for the disk.
-    pub fn flush_written(&self, logs: &[Arc<Log>]) -> Vec<(usize, Result<i64, StorageError>)> {
-        flush_written(logs)
+    /// The second step, which waits only for the disk. It may leave out the records that were appended since the first step began.
+    pub fn flush_written(&self, group: &WrittenGroup) -> Vec<(usize, Result<i64, StorageError>)> {
+        group.sync_all(&self.shared.disk)
     }
 
     /// The number of the journal's syncs so far.

@@ -272,6 +272,15 @@ impl DataFile {
         disk.change(Operation::Sync, &self.path, || self.system.sync(&self.file, &self.path))
     }
 
+    /// Like [`DataFile::sync`], but only for the first `len` bytes. So it does not write a backlog that was appended after them.
+    pub(crate) fn sync_front(&self, disk: &Disk, len: u64) -> Result<(), StorageError> {
+        if self.unwritten().end <= len {
+            return self.sync(disk);
+        }
+        self.unwritten[0].fetch_max(len, Ordering::Relaxed);
+        disk.change(Operation::Sync, &self.path, || self.system.sync_front(&self.file, &self.path, len))
+    }
+
     /// Takes the directory offline if the open file was removed, because its content is lost when it is closed.
     pub(crate) fn check_place(&self, disk: &Disk) -> Result<(), StorageError> {
         self.check_place_unless(disk, || false)

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
+use memmap2::MmapOptions;
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
@@ -76,6 +77,11 @@ pub trait FileSystem: Send + Sync {
     /// `fdatasync`: bytes and length.
     fn sync(&self, file: &File, _path: &Path) -> io::Result<()> {
         file.sync_data()
+    }
+
+    /// Like [`FileSystem::sync`], but it may leave out everything after the first `len` bytes.
+    fn sync_front(&self, file: &File, path: &Path, _len: u64) -> io::Result<()> {
+        self.sync(file, path)
     }
 
     /// Starts to write the dirty pages of a range. A later sync reports their errors.
@@ -155,7 +161,17 @@ pub trait FileSystem: Send + Sync {
 /// The system as it is.
 pub(crate) struct System;
 
-impl FileSystem for System {}
+impl FileSystem for System {
+    /// Linux runs `msync` as the `fdatasync` of a range, with the same guarantees and errors, however the pages were written.
+    /// It silently skips the map of a file that is not open for writing, so this map is writable, which such a file does not allow.
+    fn sync_front(&self, file: &File, path: &Path, len: u64) -> io::Result<()> {
+        match MmapOptions::new().len(len as usize).map_raw(file) {
+            Ok(map) => map.flush(),
+            // The process may have reached its limit of maps.
+            Err(_) => self.sync(file, path),
+        }
+    }
+}
 
 impl<F: Fn(Operation, &Path) -> io::Result<()> + Send + Sync> FileSystem for F {
     fn before(&self, operation: Operation, path: &Path) -> io::Result<()> {

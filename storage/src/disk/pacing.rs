@@ -3,6 +3,7 @@
 //!
 //! A directory without a [`Pacer`], as in the tools and during startup, paces nothing.
 
+use std::collections::VecDeque;
 use std::ops::Range;
 
 /// What bulk IO is for.
@@ -50,20 +51,36 @@ pub trait Permit {
 
     /// Waits until the piece is admitted, and returns its size: the requested bytes, or fewer but at least 64 KiB.
     fn wait(&self) -> u64;
+
+    /// Notes that the piece has transferred nothing, because another thread had done its work.
+    fn mark_unused(&self) {}
 }
 
-/// Divides `range` into pieces, and calls `run` with each while it holds its permit.
+/// Waits until `permit` is admitted, and returns its size. The caller's own pieces may fill the window, so meanwhile it completes
+/// them with `finish_oldest`, which returns whether there was one.
+pub(super) fn await_permit(permit: &dyn Permit, mut finish_oldest: impl FnMut() -> bool) -> u64 {
+    while !permit.is_admitted() && finish_oldest() {}
+    permit.wait()
+}
+
+/// Divides `range` into pieces, and keeps as many in flight as the window admits. Each holds its permit from its `start` until its
+/// `finish` returns.
 pub(crate) fn in_pieces(
     (pacer, work, topic): (&dyn Pacer, Work, &str),
     mut range: Range<u64>,
-    mut run: impl FnMut(Range<u64>),
+    start: impl Fn(Range<u64>),
+    finish: impl Fn(Range<u64>),
 ) {
+    let mut in_flight = VecDeque::new();
     while !range.is_empty() {
         let permit = pacer.request(work, topic, range.end - range.start);
-        let end = range.start + permit.wait();
-        run(range.start..end);
-        range.start = end;
+        let finish_oldest = || in_flight.pop_front().map(|(piece, _permit)| finish(piece)).is_some();
+        let piece = range.start..range.start + await_permit(&*permit, finish_oldest);
+        range.start = piece.end;
+        start(piece.clone());
+        in_flight.push_back((piece, permit));
     }
+    in_flight.into_iter().for_each(|(piece, _permit)| finish(piece));
 }
 
 /// The steps in which to request the pages of `range` from the kernel, which reads only so much for one advice. Pages that arrive

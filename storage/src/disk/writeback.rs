@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::pacing::{Permit, Work};
+use super::pacing::{Permit, Work, await_permit};
 use super::{DataFile, Disk, Operation};
 
 /// A piece ends at a multiple of this, so that few folios belong to two pieces.
@@ -36,15 +36,22 @@ impl<'a> Writeback<'a> {
 
     /// Writes back what was written through `file` so far.
     pub(crate) fn add(&mut self, topic: &str, file: &DataFile) {
-        let end = file.unwritten().end;
+        self.add_front(topic, file, file.unwritten().end, |_| ());
+    }
+
+    /// Writes back what was written through `file` before the position `end`. `on_piece` gets the size of each piece that starts.
+    pub(crate) fn add_front(&mut self, topic: &str, file: &DataFile, end: u64, on_piece: impl Fn(u64)) {
         while let left @ 1.. = end.saturating_sub(file.unwritten().start) {
             let permit = self.admit(topic, left);
             // Another thread may have written some of it meanwhile.
             let start = file.unwritten().start.min(end);
             let until = permit.as_ref().map_or(end, |permit| start + permit.wait());
             let range = start..if until >= end { end } else { (until - until % ALIGNMENT).max(start + 1) };
-            if !range.is_empty() {
+            if range.is_empty() {
+                permit.inspect(|permit| permit.mark_unused());
+            } else {
                 file.start_writeback(range.clone());
+                on_piece(range.end - range.start);
                 self.in_flight.extend(permit.map(|_permit| Piece { path: Arc::clone(file.path()), range, _permit }));
             }
         }
@@ -71,8 +78,7 @@ impl<'a> Writeback<'a> {
 
     fn admit(&mut self, topic: &str, bytes: u64) -> Option<Box<dyn Permit>> {
         let permit = self.disk.pacer()?.request(self.work, topic, bytes);
-        while !permit.is_admitted() && self.finish_oldest() {}
-        permit.wait();
+        await_permit(&*permit, || self.finish_oldest());
         Some(permit)
     }
 

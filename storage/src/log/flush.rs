@@ -19,11 +19,27 @@ use crate::segment::{End, Segment};
 use crate::suspects::COPY_ID;
 
 /// How much of a log a flush covers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scope {
+#[derive(Clone, Copy)]
+pub(crate) enum Scope<'a> {
     All,
     /// Only the batches already written to the file. Writing buffered ones would dirty the file again after [`Log::write_back`].
     Written,
+    /// Only the batches that [`Log::write_back`] has written back, so that the sync has nothing to write however fast the log grows.
+    Until(&'a WrittenBack),
+}
+
+/// How far [`Log::write_back`] has written a log back.
+pub(crate) struct WrittenBack {
+    segment: Arc<Segment>,
+    end: End,
+    truncations: u32,
+}
+
+impl WrittenBack {
+    /// False after a roll or a truncation.
+    fn is_current(&self, log: &Log, writer: &Writer) -> bool {
+        Arc::ptr_eq(&self.segment, &writer.active) && self.truncations == log.truncations()
+    }
 }
 
 /// The files that one flush must sync. They are collected under the append lock, and synced after it is released.
@@ -31,7 +47,7 @@ pub(crate) struct FlushJob<'a> {
     log: &'a Log,
     flushing: MutexGuard<'a, ()>,
     end: i64,
-    /// The size of the active segment.
+    /// The bytes of the active segment that the flush covers.
     size: u32,
     active: Arc<Segment>,
     /// `None` if nothing was appended to the active segment since the last flush.
@@ -70,6 +86,19 @@ impl Log {
         self.flush_job(flushing, Scope::All)?.sync()
     }
 
+    /// Like [`Log::flush`], for a part of the log.
+    pub(crate) fn flush_scope(&self, scope: Scope<'_>) -> Result<i64, StorageError> {
+        match scope {
+            Scope::All => self.flush(),
+            _ => self.flush_job(self.flush_lock.lock(), scope)?.sync(),
+        }
+    }
+
+    /// Whether the log has rolled or was truncated since this writeback, which therefore does not cover its sync.
+    pub(crate) fn has_changed_since(&self, written: &WrittenBack) -> bool {
+        !written.is_current(self, &self.writer.lock())
+    }
+
     /// Whether the log has unsynced records, leader epochs or directory changes.
     pub fn needs_flush(&self) -> bool {
         if self.is_moved() {
@@ -98,13 +127,18 @@ impl Log {
 
     /// Writes the buffer, seals the rolled segments, and writes back the files that the next flush will sync. Holds no lock while it
     /// waits for the device, so it delays no other flush.
-    pub(crate) fn write_back(&self, writeback: &mut Writeback<'_>) -> Result<(), StorageError> {
+    pub(crate) fn write_back(&self, writeback: &mut Writeback<'_>) -> Result<WrittenBack, StorageError> {
         let writer = self.writer.lock();
         self.check_syncable()?;
         writer.active.release_buffer()?;
         let (sealed, is_new) = (writer.sealed.clone(), writer.fresh);
+        let truncations = self.truncations();
+        let written = WrittenBack { segment: Arc::clone(&writer.active), end: writer.written_end(), truncations };
         drop(writer);
-        sealed.iter().filter_map(|sealed| sealed.file()).for_each(|file| writeback.add(&self.topic, &file));
+        let on_piece = |bytes| self.note_written_back(bytes);
+        for file in sealed.iter().filter_map(|sealed| sealed.file()) {
+            writeback.add_front(&self.topic, &file, file.unwritten().end, on_piece);
+        }
         if !sealed.is_empty() {
             // The flush retries after an error.
             let _ = writeback.run(&self.topic, || self.flush_lock.try_lock().map(|lock| self.seal_locked(&lock)));
@@ -114,8 +148,10 @@ impl Log {
         for path in sealed.iter().flat_map(of_sealed).chain(is_new.then(|| self.path.join(PARTITION_METADATA))) {
             writeback.add_path(&self.topic, &path);
         }
-        self.dirty_file().inspect(|file| writeback.add(&self.topic, file));
-        Ok(())
+        if let Some(file) = written.segment.dirty_file() {
+            writeback.add_front(&self.topic, &file, written.end.size.into(), on_piece);
+        }
+        Ok(written)
     }
 
     /// Syncs the files that are open because they have unsynced writes, so that they can be closed. Unlike a flush, it opens none.
@@ -128,11 +164,11 @@ impl Log {
     }
 
     /// Starts this log's part in a flush of several logs; `None` if another flush of this log is in progress.
-    pub(crate) fn try_flush_job(&self, scope: Scope) -> Option<Result<FlushJob<'_>, StorageError>> {
+    pub(crate) fn try_flush_job(&self, scope: Scope<'_>) -> Option<Result<FlushJob<'_>, StorageError>> {
         Some(self.flush_job(self.flush_lock.try_lock()?, scope))
     }
 
-    fn flush_job<'a>(&'a self, flushing: MutexGuard<'a, ()>, scope: Scope) -> Result<FlushJob<'a>, StorageError> {
+    fn flush_job<'a>(&'a self, flushing: MutexGuard<'a, ()>, scope: Scope<'_>) -> Result<FlushJob<'a>, StorageError> {
         let mut writer = self.writer.lock();
         self.check_syncable()?;
         self.take_job(&mut writer, flushing, scope)
@@ -194,12 +230,19 @@ impl Log {
         &'a self,
         writer: &mut Writer,
         flushing: MutexGuard<'a, ()>,
-        scope: Scope,
+        scope: Scope<'_>,
     ) -> Result<FlushJob<'a>, StorageError> {
-        if scope == Scope::All {
+        if matches!(scope, Scope::All) {
             writer.active.release_buffer()?;
         }
-        let End { offset: end, size } = writer.written_end();
+        let written_end = writer.written_end();
+        let End { offset: end, size } = match scope {
+            // Another flush may have passed it, and the recovery point must not go back.
+            Scope::Until(written) if written.is_current(self, writer) => {
+                End { offset: written.end.offset.max(self.flushed_offset()), ..written.end }
+            }
+            _ => written_end,
+        };
         let is_dirty = end > self.flushed_offset() && end > writer.active.base();
         let file = if is_dirty { Some(writer.active.data_file()?) } else { None };
         let epochs = std::mem::take(&mut writer.epochs_dirty).then(|| encode_epochs(&writer.epochs));
@@ -217,7 +260,7 @@ impl Log {
             sync_names: std::mem::take(&mut writer.names_dirty) || makes_files,
             epochs,
             fresh: std::mem::take(&mut writer.fresh),
-            backlog: self.take_backlog(writer),
+            backlog: self.take_backlog(writer, (written_end.size - size).into()),
         })
     }
 }
@@ -250,7 +293,7 @@ impl<'a> FlushJob<'a> {
             disk.sync_path(&sealed.snapshot)?;
         }
         if let Some(file) = &self.file {
-            file.sync(disk)?;
+            file.sync_front(disk, self.size.into())?;
             self.check_place()?;
         }
         if self.fresh {

@@ -122,6 +122,13 @@ impl Log {
         }
     }
 
+    /// Loads what follows the records of that [`Log::load`], if their reader seems to read the segment in order. Blocks for the disk.
+    pub fn read_ahead(&self, offset: i64, max_bytes: usize, work: Work) {
+        if let Some(segment) = self.with_segment_of(offset, Arc::clone) {
+            segment.read_ahead(offset, max_bytes, work, &self.topic);
+        }
+    }
+
     /// The most bytes that [`Log::load`] can load at `offset`: the size of that segment.
     pub fn loadable_bytes(&self, offset: i64) -> usize {
         self.with_segment_of(offset, |segment| segment.end().size as usize).unwrap_or(0)

@@ -19,7 +19,7 @@ const SNAPSHOT_SHARE: u64 = 32;
 const PRODUCER_BYTES: usize = 64;
 
 /// A recovery snapshot that is not written yet.
-struct Snapshot {
+pub(crate) struct Snapshot {
     segment: Weak<Segment>,
     captured: CapturedSnapshot,
 }
@@ -37,9 +37,14 @@ impl PendingSnapshots {
         self.uncommitted.is_none() && self.committed.is_none()
     }
 
-    /// Captures a recovery snapshot if one is due. Call it before the log's buffer is written for a flush.
-    pub(crate) fn capture(&mut self, log: &Log) {
-        self.uncommitted = self.uncommitted.take().or_else(|| log.capture_snapshot());
+    /// Whether a snapshot waits for the high watermark. A newer one would wait longer.
+    pub(crate) fn has_uncommitted(&self) -> bool {
+        self.uncommitted.is_some()
+    }
+
+    /// Call it before the sync that covers the snapshot.
+    pub(crate) fn add(&mut self, snapshot: Snapshot) {
+        self.uncommitted.get_or_insert(snapshot);
     }
 
     /// Marks a snapshot as committed once the high watermark has reached it. Call it after the flush and before the offset
@@ -111,9 +116,18 @@ impl Log {
             && self.shared.upgrade().is_some_and(|shared| shared.is_held_back(self))
     }
 
-    /// Takes the bytes to pass to [`Log::reduce_backlog`] once they are flushed.
-    pub(super) fn take_backlog(&self, _locked: &Writer) -> u64 {
-        reported(self.backlog.swap(0, Ordering::Relaxed))
+    /// Lowers the log's backlog to at most `left`, and returns the bytes to pass to [`Log::reduce_backlog`] once they are written.
+    pub(super) fn take_backlog(&self, _locked: &Writer, left: u64) -> u64 {
+        let before = self.backlog.fetch_min(left, Ordering::Relaxed);
+        reported(before) - reported(before.min(left))
+    }
+
+    /// Lets the writers that are held back append as much as the disk has taken, so that they run evenly at its speed.
+    pub(crate) fn note_written_back(&self, bytes: u64) {
+        let writer = self.writer.lock();
+        let taken = self.take_backlog(&writer, self.backlog.load(Ordering::Relaxed).saturating_sub(bytes));
+        drop(writer);
+        self.reduce_backlog(taken);
     }
 
     pub(super) fn reduce_backlog(&self, bytes: u64) {
@@ -124,7 +138,7 @@ impl Log {
 
     /// For a log that the checkpointer does not flush.
     pub(crate) fn clear_backlog(&self) {
-        let bytes = self.take_backlog(&self.writer.lock());
+        let bytes = self.take_backlog(&self.writer.lock(), 0);
         self.reduce_backlog(bytes);
     }
 
@@ -161,7 +175,7 @@ impl Log {
     }
 
     /// Captures a recovery snapshot at the log end, if enough bytes were appended since the last one.
-    fn capture_snapshot(&self) -> Option<Snapshot> {
+    pub(crate) fn capture_snapshot(&self) -> Option<Snapshot> {
         let mut writer = self.writer.lock();
         let size = (writer.active.index_bytes() + PRODUCER_BYTES * writer.producers.len()) as u64;
         let appended = u64::from(writer.bytes_since_snapshot.min(writer.end.size));

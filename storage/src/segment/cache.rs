@@ -5,6 +5,7 @@
 //! kernels.
 
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::mapped::{LARGE_MAP, Mapped, MappedIndex};
@@ -18,6 +19,9 @@ const FAULT_AROUND: usize = 64 << 10;
 const PROBE_STEPS: usize = 4;
 /// The most bytes between index entries that count as part of a read. Only a very sparse or corrupt index has more.
 const INDEX_GAP_MAX: usize = 8 << 20;
+/// The device drains between two reads ahead, so each is several windows long, within these bytes.
+const READ_AHEAD_WINDOWS: u64 = 8;
+const READ_AHEAD: Range<u64> = 2 << 20..64 << 20;
 
 impl Segment {
     /// Counts a read of the bytes `start..stop`. No system call, and no write to memory that other segments share.
@@ -89,26 +93,53 @@ impl Segment {
 
     /// Loads the records that [`Segment::is_cold`] checks, in pieces with permits. Blocks for the disk.
     pub(crate) fn load(&self, offset: i64, max_bytes: usize, work: Work, topic: &str) {
-        let Some((pacer, mapped)) = self.disk.pacer().zip(self.map().ok()) else { return };
-        let range = {
-            let Some(_active) = self.begin_read() else { return };
-            let _running = self.disk.operations.begin();
-            self.range_of_read(&mapped, offset, max_bytes)
-        };
+        let Some((mapped, range)) = self.map_for_read(offset, max_bytes) else { return };
+        // A read ahead may have the same pages in flight.
+        drop(mapped.reading_ahead.lock());
         // The previous load has usually covered the start.
-        let Some(cold) =
-            range.clone().step_by(FAULT_AROUND).chain(range.clone().next_back()).find(|at| !mapped.map.is_cached(*at))
-        else {
+        if let Some(start) = start_of_cold(&mapped.map, range.clone()) {
+            self.load_range(&mapped, start..range.end, work, topic);
+        }
+    }
+
+    /// Loads what follows that read, if the records before it are cached, as they are in a replay. The reader then takes these
+    /// records while the next ones are loaded, so the disk does not wait for its requests. Blocks for the disk.
+    pub(crate) fn read_ahead(&self, offset: i64, max_bytes: usize, work: Work, topic: &str) {
+        let Some((pacer, (mapped, read))) = self.disk.pacer().zip(self.map_for_read(offset, max_bytes)) else { return };
+        if read.start.checked_sub(FAULT_AROUND).is_none_or(|before| !mapped.map.is_cached(before)) {
             return;
-        };
-        let start = cold.saturating_sub(FAULT_AROUND).max(range.start);
-        in_pieces((&**pacer, work, topic), start as u64..range.end as u64, |piece| {
+        }
+        let Some(_only_reader) = mapped.reading_ahead.try_lock() else { return };
+        let bytes = (READ_AHEAD_WINDOWS * pacer.window()).clamp(READ_AHEAD.start, READ_AHEAD.end) as usize;
+        let size = (self.file_end().size as usize).min(mapped.data.len());
+        if let Some(start) = start_of_cold(&mapped.map, read.end..size.min(read.end + bytes)) {
+            self.load_range(&mapped, start..size.min(start + bytes), work, topic);
+        }
+    }
+
+    fn map_for_read(&self, offset: i64, max_bytes: usize) -> Option<(Arc<Mapped>, Range<usize>)> {
+        let mapped = self.disk.pacer().and_then(|_| self.map().ok())?;
+        let _active = self.begin_read()?;
+        let _running = self.disk.operations.begin();
+        let range = self.range_of_read(&mapped, offset, max_bytes);
+        Some((mapped, range))
+    }
+
+    fn load_range(&self, mapped: &Mapped, range: Range<usize>, work: Work, topic: &str) {
+        let Some(pacer) = self.disk.pacer() else { return };
+        let read = |piece: Range<u64>, step: fn(&Map, usize, usize)| {
             // A truncation may have shortened the file during the wait.
             let Some(_active) = self.begin_read().filter(|_| piece.end <= self.file_end().size.into()) else { return };
             let _running = self.disk.operations.begin();
-            advice_steps(piece.clone()).for_each(|(start, len)| mapped.map.request(start as usize, len as usize));
-            mapped.map.populate(piece.start as usize, (piece.end - piece.start) as usize);
-        });
+            advice_steps(piece).for_each(|(start, len)| step(&mapped.map, start as usize, len as usize));
+        };
+        let range = range.start as u64..range.end as u64;
+        in_pieces(
+            (&**pacer, work, topic),
+            range,
+            |piece| read(piece, Map::request),
+            |piece| read(piece, Map::populate),
+        );
     }
 
     /// The byte range that a read of `max_bytes` at `offset` may touch, estimated from the index alone. The read scans the
@@ -135,4 +166,10 @@ fn seems_cached(map: &Map, range: Range<usize>) -> bool {
     let step = range.len().div_ceil(PROBE_STEPS).max(FAULT_AROUND);
     let last = range.clone().next_back();
     last.into_iter().chain(range.step_by(step)).all(|position| map.is_cached(position))
+}
+
+/// A position at or shortly before the first page of the range that is not cached.
+fn start_of_cold(map: &Map, range: Range<usize>) -> Option<usize> {
+    let mut probed = range.clone().step_by(FAULT_AROUND).chain(range.clone().next_back());
+    probed.find(|at| !map.is_cached(*at)).map(|cold| cold.saturating_sub(FAULT_AROUND).max(range.start))
 }

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use crate::disk::Map;
 
@@ -15,6 +16,8 @@ pub(crate) struct Mapped {
     pub(super) map: Map,
     pub(super) index: MappedIndex,
     pub(super) usage: Usage,
+    /// Held during [`Segment::read_ahead`](super::Segment::read_ahead).
+    pub(super) reading_ahead: Mutex<()>,
 }
 
 pub(super) enum MappedIndex {

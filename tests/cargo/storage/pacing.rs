@@ -11,11 +11,13 @@ use std::sync::Arc;
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{CleanerMemory, CompactionHooks, FileSystem, Log, LogConfig, LogDir, Pace, Work};
 use parking_lot::Mutex;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
 use rustix::io::Errno;
 use uuid::Uuid;
 
 use crate::cache::disk_temp;
-use crate::support::faulty::System;
+use crate::support::faulty::{Faulty, System};
 use crate::support::pacer::{BURST_BYTES, PIECE, SmallPacer, WINDOW};
 use crate::support::*;
 
@@ -85,6 +87,16 @@ impl FileSystem for Device {
     fn sync(&self, file: &File, _: &Path) -> io::Result<()> {
         let mut seen = self.seen.lock();
         seen.unpaced += seen.dirty.remove(&file.metadata()?.ino()).unwrap_or(0);
+        Ok(())
+    }
+
+    fn sync_front(&self, file: &File, _: &Path, len: u64) -> io::Result<()> {
+        let metadata = file.metadata()?;
+        let mut seen = self.seen.lock();
+        let dirty = seen.dirty.remove(&metadata.ino()).unwrap_or(0);
+        let left = dirty.min(metadata.len() - len);
+        seen.unpaced += dirty - left;
+        seen.dirty.insert(metadata.ino(), left);
         Ok(())
     }
 
@@ -159,15 +171,55 @@ fn checkpointer_writes_within_its_permits_and_is_urgent_only_near_the_backlog_li
 }
 
 #[test]
-fn writeback_follows_its_writer_until_the_sync_has_less_than_a_piece_to_write() {
-    let (temp, config) = (fast_temp(), LogConfig::default());
-    let (device, dir) = Device::open(temp.path(), &config);
-    let log = create(&dir, &config);
-    fill(&log, 2 * MIB);
-    *device.writer.lock() = Some((log.clone(), MIB / VALUE_BYTES));
-    let flushed = dir.flush_in_groups(std::slice::from_ref(&log)).remove(0).1.unwrap();
-    assert_eq!((flushed as u64, device.writer.lock().take().unwrap().1), (3 * MIB / VALUE_BYTES, 0));
-    assert!(device.seen.lock().unpaced <= PIECE);
+fn sync_leaves_out_what_a_fast_writer_has_appended_during_the_writeback_and_includes_a_little() {
+    for appended in [MIB, 0] {
+        let (temp, config) = (fast_temp(), LogConfig::default());
+        let (device, dir) = Device::open(temp.path(), &config);
+        let log = create(&dir, &config);
+        fill(&log, 2 * MIB);
+        *device.writer.lock() = Some((log.clone(), appended / VALUE_BYTES));
+        let written = dir.write_back(vec![log.clone()]);
+        append(&log, &batch(&["small"])).unwrap();
+        let expected = 2 * MIB / VALUE_BYTES + u64::from(appended == 0);
+        assert_eq!(dir.flush_written(&written).remove(0).1.unwrap() as u64, expected);
+        assert_eq!(log.durable_offset() as u64, expected);
+        assert!(device.seen.lock().unpaced < 100);
+    }
+}
+
+#[test]
+fn sync_covers_the_right_records_whatever_has_happened_since_the_writeback() {
+    let changes: [(fn(&Log), i64); 4] = [
+        (|_| (), 32),
+        (|log| _ = log.flush().unwrap(), 48),
+        (|log| fill(log, 2 * MIB), 120),
+        (|log| log.truncate(20).unwrap(), 28),
+    ];
+    for (seed, (change, flushed)) in changes.into_iter().enumerate() {
+        let (temp, crashed, config) = (fast_temp(), fast_temp(), segments_of(3 * MIB));
+        let disk = Arc::new(Faulty::new(temp.path()));
+        let dir = open_with(temp.path(), &config, |options| options.faults = Some(disk.clone()));
+        dir.set_pacer(Arc::new(SmallPacer::default()));
+        let log = create(&dir, &config);
+        fill(&log, MIB);
+        let written = dir.write_back(vec![log.clone()]);
+        fill(&log, MIB / 2);
+        change(&log);
+        fill(&log, MIB / 4);
+        assert_eq!((dir.flush_written(&written).remove(0).1.unwrap(), log.flushed_offset()), (flushed, flushed));
+        disk.materialize(crashed.path(), &mut StdRng::seed_from_u64(seed as u64));
+        assert!(only_log(&open(crashed.path(), &config)).log_end_offset() >= flushed);
+    }
+}
+
+#[test]
+fn writer_that_is_held_back_continues_with_the_writeback_and_not_only_after_the_sync() {
+    let temp = fast_temp();
+    let (_, dir) = Device::open(temp.path(), &segments_of(MIB));
+    let log = log_of(&dir, TOPIC, 0, BURST_BYTES + MIB);
+    assert!(log.is_held_back());
+    let _written = dir.write_back(vec![log.clone()]);
+    assert_eq!((log.is_held_back(), log.flushed_offset()), (false, 0));
 }
 
 #[test]
@@ -239,6 +291,21 @@ fn cold_read_loads_only_what_its_permits_allow_and_a_cached_one_needs_none() {
     assert!(cold.device.pacer.bytes_of(Work::ConsumerRead) < 2 * MIB);
     log.load(10, max_bytes, Work::ReplicaRead);
     assert_eq!(cold.device.pacer.bytes_of(Work::ReplicaRead), 0);
+}
+
+#[test]
+fn replay_is_read_ahead_within_its_permits_and_a_single_read_is_not() {
+    let cold = ColdLog::new(false);
+    let max_bytes = MIB as usize / 4;
+    let read = |offset| {
+        cold.log.load(offset, max_bytes, Work::ConsumerRead);
+        cold.log.read_ahead(offset, max_bytes, Work::ConsumerRead);
+    };
+    read(80);
+    assert!(cold.device.pacer.bytes_of(Work::ConsumerRead) < MIB / 2);
+    cold.assert_paced_reads(Work::ConsumerRead, 2 * MIB, || read(88));
+    assert!(!cold.log.probably_cold(130, max_bytes));
+    assert!(cold.log.probably_cold(180, max_bytes));
 }
 
 #[test]

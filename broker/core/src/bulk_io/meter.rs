@@ -17,6 +17,8 @@ pub struct Meter {
     busy: Duration,
     bytes: u64,
     counted_at: Duration,
+    /// A moving average of the results.
+    time_per_mib: Option<Duration>,
 }
 
 impl Meter {
@@ -37,8 +39,16 @@ impl Meter {
         }
         (self.bytes >= MIB).then(|| {
             let (busy, bytes) = (std::mem::take(&mut self.busy), std::mem::take(&mut self.bytes));
-            busy.mul_f64(MIB as f64 / bytes as f64)
+            let time = busy.mul_f64(MIB as f64 / bytes as f64);
+            self.time_per_mib = Some(self.time_per_mib.map_or(time, |average| (average * 7 + time) / 8));
+            time
         })
+    }
+
+    /// The bytes that the device transfers in this time; `None` before its first MiB.
+    pub(super) fn transferred_in(&self, time: Duration) -> Option<u64> {
+        let bytes = time.as_nanos() * u128::from(MIB) / self.time_per_mib?.as_nanos().max(1);
+        Some(u64::try_from(bytes).unwrap_or(u64::MAX))
     }
 
     fn count_until(&mut self, now: Duration) {

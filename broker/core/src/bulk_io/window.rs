@@ -1,120 +1,140 @@
-//! How many bulk bytes may be in flight on a device.
+//! How many bulk bytes may be in flight on a device: what it transfers in the *allowed delay*. That is half again its usual latency
+//! plus [`TOLERANCE`], which is enough to keep the device busy, and it is the most that a sync waits behind bulk IO.
 //!
-//! While there are small commits, their syncs steer the window. A sync is *late* if it takes [`TOLERANCE`] longer than the *baseline*.
-//! A late sync shrinks the window by a quarter, and a timely one grows it a little if bulk IO wants more. So the window needs no
-//! calibration, and follows a device whose limits change.
+//! Both factors are measured, as in TCP's BBR. So the window needs no calibration, and follows a device whose limits change.
 //!
-//! The baseline is a high percentile of the syncs that met the smallest window or less. The fastest sync would leave a noisy device
-//! idle, and a percentile of all syncs would include our own queue and grow without end. Now and then the window is at its smallest for
-//! one sync, so that a baseline from a disturbance does not outlast it.
+//! - The *bandwidth* is the median rate of the last three rounds that filled the window. The best one could be that of pages that the
+//!   kernel had already written. While the window limits the rate, the pieces take less than the allowed delay, so the window grows.
+//!   It stops when the rate does.
+//! - The *usual latency* is the upper quartile of the operations that met the smallest window or less. The fastest one would leave an
+//!   uneven device idle, and a quartile of all would include our own queue and grow without end. If a busy device has too few such
+//!   operations, a *probe* keeps the window at its smallest until it has, so the latency of a disturbance does not outlast it.
+//! - A thread waits for its pieces in order, so the slowest operation in flight decides when the window moves on. Each doubling of
+//!   the operations that the device needs in flight adds the *spread*, which is the distance between the quartiles, to the delay.
 //!
-//! Without small commits there is nothing to steer by. The window is then what the device transfers in [`IDLE_DELAY`], which is the
-//! most that the next commit waits.
-//!
-//! Both describe the device as it was, and a cloud disk can lose most of its speed while it is idle. So the window is never more than
+//! All that describes the device as it was, and a cloud disk can lose most of its speed while it is idle. So the window is never more than
 //! the smallest one plus what the device has [`RECENT`]ly transferred. After a pause it opens within a few pieces, or stays small.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
-const MIB: u64 = 1 << 20;
-const LEAST: u64 = 128 << 10;
-const MOST: u64 = 16 * MIB;
-const TOLERANCE: Duration = Duration::from_millis(2);
-const GROWTH_SHARE: u64 = 64;
-/// The syncs steer the window for this long after the last one.
-const STEERED_FOR: Duration = Duration::from_millis(100);
-const IDLE_DELAY: Duration = Duration::from_millis(10);
-const IDLE_LEAST: u64 = MIB;
+pub(super) const LEAST: u64 = 128 << 10;
+pub(super) const MOST: u64 = 64 << 20;
+const TOLERANCE: Duration = Duration::from_micros(500);
+/// A round lasts this many allowed delays, so that its rate does not depend on where a piece ends.
+const DELAYS_PER_ROUND: u32 = 2;
+/// Cloud volumes divide a larger transfer into operations of this size.
+const OPERATION_BYTES: f64 = 262_144.0;
+const LATENCIES: usize = 32;
+/// This many new latencies end a probe, so two probes replace all below the upper quartile.
+const RENEWED: usize = 12;
+/// A probe begins after the device was busy for this many rounds, or for this time.
+const PROBE_AFTER_ROUNDS: u32 = 64;
+const PROBE_AFTER: Duration = Duration::from_secs(2);
+/// Or two rounds, if they take longer.
 const RECENT: Duration = Duration::from_millis(100);
-/// The baseline is the third slowest of this many syncs.
-const BASELINE_SYNCS: usize = 32;
-/// After this many syncs that do not count for the baseline, the next one does.
-const PROBE_AFTER: u32 = 64;
+
+/// The transfers since the last measurement of the rate. Only the time with one in flight counts.
+#[derive(Default)]
+struct Round {
+    bytes: u64,
+    busy: Duration,
+    /// Otherwise its rate is that of the work, and not of the device.
+    has_filled_window: bool,
+}
+
+/// The bytes a second of the last rounds.
+struct Rates([u64; 3]);
+
+impl Default for Rates {
+    /// A basic cloud volume.
+    fn default() -> Rates {
+        Rates([125_000_000; 3])
+    }
+}
 
 #[derive(Default)]
 pub(super) struct Window {
-    steered: u64,
-    synced_at: Option<Duration>,
-    /// The durations of the last syncs that count for the baseline.
-    unhindered: VecDeque<Duration>,
-    syncs_since_unhindered: u32,
-    /// Bulk IO has wanted more than the window since the last sync.
-    has_demand: bool,
-    /// A moving average of the time in which the device transfers one MiB.
-    time_per_mib: Option<Duration>,
-    /// When bulk bytes were last transferred, and the recent bytes at that time.
-    recent: (Duration, u64),
+    /// A ring of the last operations that met the smallest window or less, and their number so far.
+    latencies: [Duration; LATENCIES],
+    latency_count: usize,
+    usual_latency: Duration,
+    spread: Duration,
+    /// For how long the device was busy since the latencies were last renewed.
+    busy_since_renewal: Duration,
+    rates: Rates,
+    round: Round,
+    /// When the last transfer ended, and the recent bytes at that time.
+    transferred_at: Duration,
+    recent_bytes: u64,
 }
 
 impl Window {
     pub(super) fn bytes(&self, now: Duration) -> u64 {
-        let wanted = if !self.is_steered(now) {
-            self.transferred_in(IDLE_DELAY).unwrap_or(0).clamp(IDLE_LEAST, MOST)
-        } else if self.syncs_since_unhindered >= PROBE_AFTER {
-            LEAST
-        } else {
-            self.steered
-        };
-        wanted.min(LEAST + self.recent_bytes(now))
+        if self.is_probing() {
+            return LEAST;
+        }
+        let wanted = (self.bandwidth() * self.allowed_delay().as_secs_f64()) as u64;
+        wanted.clamp(LEAST, MOST).min(LEAST + self.recent_bytes(now))
+    }
+
+    fn bandwidth(&self) -> f64 {
+        let [a, b, c] = self.rates.0;
+        c.clamp(a.min(b), a.max(b)) as f64
+    }
+
+    pub(super) fn allowed_delay(&self) -> Duration {
+        let operations = (self.bandwidth() * self.usual_latency.as_secs_f64() / OPERATION_BYTES) as u64;
+        self.usual_latency * 3 / 2 + self.spread * (2 * operations.max(1)).ilog2() + TOLERANCE
+    }
+
+    fn round_time(&self) -> Duration {
+        DELAYS_PER_ROUND * self.allowed_delay()
     }
 
     /// Each transfer's bytes fade over [`RECENT`].
     fn recent_bytes(&self, now: Duration) -> u64 {
-        let (at, bytes) = self.recent;
-        let left = RECENT.saturating_sub(now.saturating_sub(at));
-        bytes * left.as_micros() as u64 / RECENT.as_micros() as u64
+        let span = RECENT.max(2 * self.round_time());
+        let left = span.saturating_sub(now.saturating_sub(self.transferred_at));
+        (self.recent_bytes as f64 * left.div_duration_f64(span)) as u64
     }
 
-    pub(super) fn note_transfer(&mut self, now: Duration, bytes: u64) {
-        self.recent = (now, self.recent_bytes(now) + bytes);
-    }
-
-    fn is_steered(&self, now: Duration) -> bool {
-        self.synced_at.is_some_and(|at| now < at + STEERED_FOR)
-    }
-
-    /// The bytes that the device transfers in this time; `None` before its first MiB.
-    pub(super) fn transferred_in(&self, time: Duration) -> Option<u64> {
-        let bytes = time.as_nanos() * u128::from(MIB) / self.time_per_mib?.as_nanos().max(1);
-        Some(u64::try_from(bytes).unwrap_or(u64::MAX))
-    }
-
-    pub(super) fn note_time_per_mib(&mut self, time: Duration) {
-        self.time_per_mib = Some(self.time_per_mib.map_or(time, |average| (average * 7 + time) / 8));
-    }
-
-    pub(super) fn note_demand(&mut self) {
-        self.has_demand = true;
-    }
-
-    /// Records a sync that has ended at `now`, and met `bulk_bytes` in flight.
-    pub(super) fn note_sync(&mut self, now: Duration, duration: Duration, bulk_bytes: u64) {
-        let (was_steered, has_demand) = (self.is_steered(now.saturating_sub(duration)), self.has_demand);
-        (self.synced_at, self.has_demand) = (Some(now), false);
-        if bulk_bytes <= LEAST {
-            if self.unhindered.len() == BASELINE_SYNCS {
-                self.unhindered.pop_front();
-            }
-            self.unhindered.push_back(duration);
-            self.syncs_since_unhindered = 0;
-        } else {
-            self.syncs_since_unhindered += 1;
+    /// Records a transfer that has ended at `now`. The device has had bulk IO in flight at least since `busy_since`.
+    pub(super) fn note_transfer(&mut self, now: Duration, busy_since: Duration, bytes: u64) {
+        let busy = now.saturating_sub(busy_since.max(self.transferred_at));
+        self.busy_since_renewal += busy;
+        self.round.busy += busy;
+        self.round.bytes += bytes;
+        self.recent_bytes = self.recent_bytes(now) + bytes;
+        self.transferred_at = now;
+        if self.round.busy >= self.round_time()
+            && let Round { bytes, busy, has_filled_window: true } = std::mem::take(&mut self.round)
+        {
+            self.rates.0.rotate_right(1);
+            self.rates.0[0] = (bytes as f64 / busy.as_secs_f64()) as u64;
         }
-        if !was_steered {
-            // This sync has met the idle window, so it shows nothing about the steered one.
-            self.steered = self.steered.max(self.transferred_in(TOLERANCE).unwrap_or(0));
-        } else if bulk_bytes > LEAST && duration > self.baseline() + TOLERANCE {
-            self.steered -= self.steered / 4;
-        } else if has_demand && self.steered <= LEAST + self.recent_bytes(now) {
-            self.steered += self.steered / GROWTH_SHARE;
-        }
-        self.steered = self.steered.clamp(LEAST, MOST);
     }
 
-    fn baseline(&self) -> Duration {
-        let mut durations = Vec::from_iter(self.unhindered.iter().copied());
-        durations.sort_unstable();
-        durations.get(durations.len().saturating_sub(1) * 19 / 20).copied().unwrap_or_default()
+    /// Records that bulk IO wants more than the window. That shows nothing about the bandwidth while the latency is being measured.
+    pub(super) fn note_filled(&mut self) {
+        self.round.has_filled_window |= !self.is_probing();
+    }
+
+    fn is_probing(&self) -> bool {
+        self.latency_count < RENEWED
+            || self.busy_since_renewal >= PROBE_AFTER.min(PROBE_AFTER_ROUNDS * self.round_time())
+    }
+
+    /// Records an operation that met the smallest window or less.
+    pub(super) fn note_latency(&mut self, latency: Duration) {
+        self.latencies[self.latency_count % LATENCIES] = latency;
+        self.latency_count += 1;
+        if self.latency_count.is_multiple_of(RENEWED) {
+            let mut latencies = self.latencies;
+            let known = &mut latencies[..self.latency_count.min(LATENCIES)];
+            known.sort_unstable();
+            self.usual_latency = known[known.len() * 3 / 4 - 1];
+            self.spread = self.usual_latency - known[known.len() / 4];
+            self.busy_since_renewal = Duration::ZERO;
+        }
     }
 }

@@ -90,6 +90,7 @@ pub struct Config {
     pub num_recovery_threads_per_data_dir: usize,
     pub log_journal_max_bytes: usize,
     pub log_journal_buffer_bytes: usize,
+    pub log_io_pacing_enable: bool,
     pub log_dir_io_timeout_ms: u64,
     pub log_deletion_hold_until_ms: i64,
     /// `log.discarded.retention.ms` and `log.discarded.max.disk.percent`.
@@ -251,6 +252,7 @@ impl Config {
             num_recovery_threads_per_data_dir: v.size("num.recovery.threads.per.data.dir"),
             log_journal_max_bytes: v.size("log.journal.max.bytes"),
             log_journal_buffer_bytes: v.size("log.journal.buffer.bytes"),
+            log_io_pacing_enable: v.flag("log.io.pacing.enable"),
             log_dir_io_timeout_ms: v.unsigned("log.dir.io.timeout.ms"),
             log_deletion_hold_until_ms: v.long(DELETION_HOLD),
             discard_limits: discard_limits(v),

@@ -23,7 +23,23 @@ async fn a_dropped_load_runs_unless_it_waits_for_a_permit() {
         let _taken = is_queued.then(|| fill(&readers));
         let (sender, has_run) = tokio::sync::oneshot::channel();
         let permits = readers.permits(&"import".into(), Reader::Consumer);
-        drop(Load::start(permits, 0, FetchWaiter::new(0), move || sender.send(()).unwrap()));
+        drop(Load::start(permits, 0, FetchWaiter::new(0), move || {
+            sender.send(()).unwrap();
+            || ()
+        }));
         assert_eq!(has_run.await.is_ok(), !is_queued);
+    }
+}
+
+#[tokio::test]
+async fn a_load_reads_ahead_only_while_its_topic_has_a_free_thread() {
+    for free_threads in [1, 2] {
+        let readers = Readers::new();
+        let mut taken = fill(&readers);
+        taken.truncate(TOPIC_READERS - free_threads);
+        let (sender, has_read_ahead) = tokio::sync::oneshot::channel();
+        let permits = readers.permits(&"import".into(), Reader::Consumer);
+        let load = Load::start(permits, 0, FetchWaiter::new(0), move || move || sender.send(()).unwrap());
+        assert_eq!((has_read_ahead.await.is_ok(), load.is_done()), (free_threads == 2, true));
     }
 }

@@ -71,7 +71,29 @@ fn heavy_topic_leaves_threads_for_small_flushes_and_for_another_heavy_topic() {
     };
     let heavy = |topic: &str| Vec::from_iter((0..1_000).map(|log| (log, topic.into(), 1024)));
     for topic in ["import", "replay"] {
-        assert_eq!(jobs_for(heavy(topic)), vec![SyncJob::Bulk(topic.into()); TOPIC_THREADS]);
+        assert_eq!(jobs_for(heavy(topic)), vec![SyncJob::Bulk(vec![topic.into()]); TOPIC_THREADS]);
     }
     assert_eq!(jobs_for([heavy("third"), small([1])].concat()), [SyncJob::Flush]);
+}
+
+/// The number of logs in each job that starts after the journal has left logs of 1 MiB of these topics.
+fn bulk_jobs(turns: &mut FlushScheduler<usize>, topics: impl IntoIterator<Item = usize>) -> Vec<usize> {
+    turns.ask(0);
+    turns.take();
+    let left = topics.into_iter().map(|topic| (0, topic.to_string().into(), 1 << 20));
+    turns.end(&SyncJob::Journal, Vec::new(), left.collect());
+    Vec::from_iter(std::iter::from_fn(|| turns.take()).map(|(_, logs)| logs.len()))
+}
+
+#[test]
+fn next_logs_of_a_heavy_topic_do_not_wait_for_the_sync_of_the_last_ones() {
+    let mut turns = FlushScheduler::default();
+    for _ in 0..3 {
+        assert_eq!(bulk_jobs(&mut turns, [7; 4]), [4]);
+    }
+}
+
+#[test]
+fn many_heavy_topics_share_the_threads() {
+    assert_eq!(bulk_jobs(&mut FlushScheduler::default(), 0..8 * SYNC_THREADS), [8; SYNC_THREADS]);
 }

@@ -19,15 +19,37 @@ fn only_the_heavy_topics_are_held_back_and_only_above_the_limit() {
     assert_eq!(held(&mut backlog, 0), ["import", "replay"]);
 }
 
+/// The disk takes this many MiB, one at a time, and a fast writer appends whenever it may. Returns its longest wait, in MiB.
+fn write_back_beside_writer(backlog: &mut Backlog, mebibytes: u64) -> u64 {
+    let mut wait = 0;
+    let waits = (0..mebibytes).map(|_| {
+        backlog.subtract("import", MIB);
+        wait += 1;
+        while held(backlog, 0).is_empty() {
+            backlog.add(&"import".into(), MIB);
+            wait = 0;
+        }
+        wait
+    });
+    waits.max().unwrap()
+}
+
 #[test]
-fn sustained_writer_gets_a_small_backlog_and_the_next_burst_a_large_one() {
+fn sustained_writer_is_slowed_evenly_until_its_backlog_is_small_and_the_next_burst_gets_a_large_one() {
     let mut backlog = Backlog::default();
-    backlog.add(&"import".into(), 801 * MIB);
-    assert_eq!(held(&mut backlog, 0), ["import"]);
-    backlog.subtract("import", 700 * MIB);
-    assert_eq!(held(&mut backlog, 3), ["import"]);
-    backlog.subtract("import", MIB);
-    assert!(held(&mut backlog, 3).is_empty());
-    backlog.add(&"import".into(), 700 * MIB);
-    assert!(held(&mut backlog, 9).is_empty());
+    assert_eq!(write_back_beside_writer(&mut backlog, 6_000), 1);
+    assert_eq!(backlog.total(), 101 * MIB);
+    backlog.add(&"import".into(), 600 * MIB);
+    assert_eq!(held(&mut backlog, 5), ["import"]);
+    assert!(held(&mut backlog, 11).is_empty());
+}
+
+#[test]
+fn sustained_writer_keeps_a_mebibyte_for_each_log_within_the_limit_of_a_burst() {
+    for (logs, kept) in [(400, 401), (5_000, 801)] {
+        let mut backlog = Backlog::default();
+        backlog.set_logs(logs);
+        write_back_beside_writer(&mut backlog, 6_000);
+        assert_eq!(backlog.total(), kept * MIB);
+    }
 }

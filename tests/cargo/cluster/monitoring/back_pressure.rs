@@ -79,3 +79,12 @@ fn an_importer_with_acks_all_is_named_and_a_quiet_producer_is_not() {
     });
     assert_eq!(slowed, ["client test is slowed by back-pressure on topic import"]);
 }
+
+#[test]
+fn window_of_an_idle_disk_is_small_unless_pacing_is_disabled() {
+    for (is_enabled, window) in [(true, 128 << 10), (false, 64 << 20)] {
+        let options = ClusterOptions::nodes(1).set(LISTENER.0, LISTENER.1);
+        let cluster = options.set("log.io.pacing.enable", is_enabled).start();
+        assert_eq!(Scrape::of(&cluster.said(1)).all("jackdaw_bulk_io_window_bytes{"), [f64::from(window)]);
+    }
+}

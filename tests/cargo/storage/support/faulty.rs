@@ -70,9 +70,19 @@ impl Node {
     }
 
     fn sync_bytes(&mut self) {
-        let len = self.file.metadata().unwrap().len();
-        self.durable_bytes.resize(len as usize, 0);
+        self.sync_front(u64::MAX);
+    }
+
+    /// Everything after the first `front` bytes stays unsynced.
+    fn sync_front(&mut self, front: u64) {
+        let len = front.min(self.file.metadata().unwrap().len());
+        if len < front || self.durable_bytes.len() < len as usize {
+            self.durable_bytes.resize(len as usize, 0);
+        }
         for (from, to) in std::mem::take(&mut self.dirty) {
+            if to > front {
+                self.dirty.push((from.max(front), to));
+            }
             let (from, to) = (from.min(len), to.min(len));
             let range = &mut self.durable_bytes[from as usize..to as usize];
             self.file.read_exact_at(range, from).unwrap();
@@ -300,6 +310,11 @@ impl FileSystem for Faulty {
 
     fn sync(&self, file: &File, _: &Path) -> io::Result<()> {
         self.0.lock().unwrap().node(file.metadata()?.ino()).sync_bytes();
+        Ok(())
+    }
+
+    fn sync_front(&self, file: &File, _: &Path, len: u64) -> io::Result<()> {
+        self.0.lock().unwrap().node(file.metadata()?.ino()).sync_front(len);
         Ok(())
     }
 

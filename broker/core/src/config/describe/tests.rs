@@ -83,6 +83,7 @@ const OWN: &[&str] = &[
     "log.discarded.retention.ms",
     "broker.metadata.stall.timeout.ms",
     "log.dir.io.timeout.ms",
+    "log.io.pacing.enable",
     "log.journal.buffer.bytes",
     "log.journal.max.bytes",
     "log.write.caching",

@@ -169,6 +169,16 @@ pub(super) const BROKER_DEFS: &[Def] = &[
          longer hosts, for `jackdaw log discarded`; also how long a deleted topic can be undeleted. 0 keeps none.",
     ),
     row(
+        "log.io.pacing.enable",
+        Boolean,
+        Some("true"),
+        Check::Any,
+        Low,
+        ReadOnly,
+        "Jackdaw only. true: bulk IO, such as an import or a replay, keeps only as much in a disk's queue as the disk needs \
+         to stay busy, so that small commits stay fast. false: it may queue 64 MiB on each disk.",
+    ),
+    row(
         "log.journal.buffer.bytes",
         Long,
         Some("134217728"),
