@@ -28,13 +28,14 @@ use jackdaw_storage::Work;
 pub use fair_queue::Class;
 use fair_queue::FairQueue;
 pub use meter::Meter;
-use window::{LEAST, MOST, Window};
+use window::{LEAST, MOST, OPERATION_BYTES, Window};
 
 /// A piece no longer counts once it has been in flight for this long while no other has ended.
 pub const OVERDUE: Duration = Duration::from_millis(100);
 /// A smaller operation takes as long as transferring this many bytes: 125 MB/s at 3,000 operations a second is 42 kB.
 const LEAST_COST: u64 = 32 << 10;
 /// A thread waits for its pieces in order, so a large one with one late operation would leave much of the window unused.
+const PIECES_IN_WINDOW: u64 = 8;
 const LARGEST_PIECE: u64 = 1 << 20;
 /// Writers may be this far ahead of the device, so that a short burst goes to memory.
 const BURST: Duration = Duration::from_secs(2);
@@ -130,7 +131,7 @@ impl<T> Scheduler<T> {
         }
         let window = self.window(now);
         // A power of two, so that the kernel divides it into operations of their largest size.
-        let largest = LARGEST_PIECE.min(1 << (window / 2).ilog2());
+        let largest = 1 << (window / PIECES_IN_WINDOW).clamp(OPERATION_BYTES, LARGEST_PIECE).min(window / 2).ilog2();
         let size = |request: &Request<T>| request.bytes.min(largest);
         loop {
             let free = window.saturating_sub(self.used);
@@ -141,9 +142,6 @@ impl<T> Scheduler<T> {
             self.used += piece.cost();
             self.in_flight.insert(id, piece);
             wake(request.waiter);
-        }
-        if !self.waiting.is_empty() {
-            self.window.note_filled();
         }
     }
 
@@ -166,7 +164,7 @@ impl<T> Scheduler<T> {
         }
         self.note_latency(now, piece.admitted_at);
         // By its cost, so that the window also suits many small pieces, which the device's operations a second limit.
-        self.window.note_transfer(now, self.busy_since(piece.admitted_at), piece.cost());
+        self.window.note_transfer(now, self.busy_since(piece.admitted_at), piece.cost(), !self.waiting.is_empty());
     }
 
     /// Ends an admitted request that has transferred nothing, and so shows nothing about the device.
@@ -180,9 +178,6 @@ impl<T> Scheduler<T> {
     /// Records a sync of a journal that `began` at that time. Its frame had `bulk_bytes` of heavy topics.
     pub fn note_frame(&mut self, now: Duration, began: Duration, bulk_bytes: u64) {
         let window = self.window.bytes(now);
-        if bulk_bytes >= window / 2 {
-            self.window.note_filled();
-        }
         // A frame exceeds its budget by up to one tail, which must not keep it from ending a probe.
         if bulk_bytes.min(window) > LEAST {
             // The next frame is probably as large, and it is not known until it ends.
@@ -190,7 +185,12 @@ impl<T> Scheduler<T> {
         }
         self.note_latency(now, began);
         if bulk_bytes > 0 {
-            self.window.note_transfer(now, self.busy_since(began), bulk_bytes);
+            self.window.note_transfer(
+                now,
+                self.busy_since(began),
+                bulk_bytes,
+                bulk_bytes >= window / 2 || !self.waiting.is_empty(),
+            );
         }
     }
 

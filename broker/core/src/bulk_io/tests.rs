@@ -8,9 +8,6 @@ use super::*;
 const MS: Duration = Duration::from_millis(1);
 const MIB: u64 = 1 << 20;
 
-/// The kernel divides a piece into operations of this size.
-const OPERATION_BYTES: u64 = 256 << 10;
-
 /// A device like those of `benches/shared/cloud_disk.c`. It transfers bytes in order, and its latency does not depend on its load.
 #[derive(Clone)]
 struct Device {
@@ -204,7 +201,7 @@ fn large_frames_open_the_window_and_do_not_pass_for_latency() {
 fn pages_that_the_kernel_has_already_written_do_not_open_the_window() {
     let mut model = Model::new(Device::new(MS, 125.0), &[IMPORT], true);
     model.run(1_100 * MS);
-    model.scheduler.window.note_transfer(model.now, model.now, 1_000 * MIB);
+    model.scheduler.window.note_transfer(model.now, model.now, 1_000 * MIB, true);
     assert!(model.run(200 * MS).0 <= 6 * MS);
 }
 

@@ -3,7 +3,7 @@
 //!
 //! Both factors are measured, as in TCP's BBR. So the window needs no calibration, and follows a device whose limits change.
 //!
-//! - The *bandwidth* is the median rate of the last three rounds that filled the window. The best one could be that of pages that the
+//! - The *bandwidth* is the median rate of the last three rounds with a full window. The best one could be that of pages that the
 //!   kernel had already written. While the window limits the rate, the pieces take less than the allowed delay, so the window grows.
 //!   It stops when the rate does.
 //! - The *usual latency* is the upper quartile of the operations that met the smallest window or less. The fastest one would leave an
@@ -23,7 +23,7 @@ const TOLERANCE: Duration = Duration::from_micros(500);
 /// A round lasts this many allowed delays, so that its rate does not depend on where a piece ends.
 const DELAYS_PER_ROUND: u32 = 2;
 /// Cloud volumes divide a larger transfer into operations of this size.
-const OPERATION_BYTES: f64 = 262_144.0;
+pub(super) const OPERATION_BYTES: u64 = 256 << 10;
 const LATENCIES: usize = 32;
 /// This many new latencies end a probe, so two probes replace all below the upper quartile.
 const RENEWED: usize = 12;
@@ -33,13 +33,11 @@ const PROBE_AFTER: Duration = Duration::from_secs(2);
 /// Or two rounds, if they take longer.
 const RECENT: Duration = Duration::from_millis(100);
 
-/// The transfers since the last measurement of the rate. Only the time with one in flight counts.
+/// The transfers since the last measurement of the rate. Only those count for which other work has waited.
 #[derive(Default)]
 struct Round {
     bytes: u64,
     busy: Duration,
-    /// Otherwise its rate is that of the work, and not of the device.
-    has_filled_window: bool,
 }
 
 /// The bytes a second of the last rounds.
@@ -83,7 +81,7 @@ impl Window {
     }
 
     pub(super) fn allowed_delay(&self) -> Duration {
-        let operations = (self.bandwidth() * self.usual_latency.as_secs_f64() / OPERATION_BYTES) as u64;
+        let operations = (self.bandwidth() * self.usual_latency.as_secs_f64()) as u64 / OPERATION_BYTES;
         self.usual_latency * 3 / 2 + self.spread * (2 * operations.max(1)).ilog2() + TOLERANCE
     }
 
@@ -98,25 +96,23 @@ impl Window {
         (self.recent_bytes as f64 * left.div_duration_f64(span)) as u64
     }
 
-    /// Records a transfer that has ended at `now`. The device has had bulk IO in flight at least since `busy_since`.
-    pub(super) fn note_transfer(&mut self, now: Duration, busy_since: Duration, bytes: u64) {
+    /// Records a transfer that has ended at `now`. The device has had bulk IO in flight at least since `busy_since`. Unless more work
+    /// `is_waiting` for the window, the rate is that of the work and not of the device.
+    pub(super) fn note_transfer(&mut self, now: Duration, busy_since: Duration, bytes: u64, is_waiting: bool) {
         let busy = now.saturating_sub(busy_since.max(self.transferred_at));
-        self.busy_since_renewal += busy;
-        self.round.busy += busy;
-        self.round.bytes += bytes;
         self.recent_bytes = self.recent_bytes(now) + bytes;
         self.transferred_at = now;
-        if self.round.busy >= self.round_time()
-            && let Round { bytes, busy, has_filled_window: true } = std::mem::take(&mut self.round)
-        {
-            self.rates.0.rotate_right(1);
-            self.rates.0[0] = (bytes as f64 / busy.as_secs_f64()) as u64;
+        self.busy_since_renewal += busy;
+        if !is_waiting || self.is_probing() {
+            return;
         }
-    }
-
-    /// Records that bulk IO wants more than the window. That shows nothing about the bandwidth while the latency is being measured.
-    pub(super) fn note_filled(&mut self) {
-        self.round.has_filled_window |= !self.is_probing();
+        self.round.busy += busy;
+        self.round.bytes += bytes;
+        if self.round.busy >= self.round_time() {
+            let round = std::mem::take(&mut self.round);
+            self.rates.0.rotate_right(1);
+            self.rates.0[0] = (round.bytes as f64 / round.busy.as_secs_f64()) as u64;
+        }
     }
 
     fn is_probing(&self) -> bool {
