@@ -1,4 +1,4 @@
-//! Paced IO on a real file system: a writeback that fails once, and deletion on a disk that is short of space.
+//! Paced IO on a real file system: a writeback that fails once, the sync of a segment's front, and deletion on a disk that is short of space.
 
 use std::fs::File;
 use std::io;
@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
 use jackdaw_storage::{
-    Append, AppendOptions, FileSystem, Log, LogConfig, LogDir, LogDirOptions, Origin, Pacer, Permit, Work,
+    Append, AppendOptions, FileSystem, Log, LogConfig, LogDir, LogDirOptions, Origin, Pacer, Permit, Work, WrittenGroup,
 };
 use jackdaw_test_support::volume::{self, Volume};
 use uuid::Uuid;
@@ -55,8 +55,8 @@ impl Permit for Admitted {
     }
 }
 
-fn open(volume: &Volume, faults: Arc<dyn FileSystem>, pacer: Arc<Unlimited>) -> LogDir {
-    let options = LogDirOptions { faults: Some(faults), ..LogDirOptions::new(1) };
+fn open(volume: &Volume, faults: Option<Arc<dyn FileSystem>>, pacer: Arc<Unlimited>) -> LogDir {
+    let options = LogDirOptions { faults, ..LogDirOptions::new(1) };
     let dir = LogDir::open(&volume.path().join("data"), options, &|_| LogConfig::default(), &|_| {}).unwrap();
     dir.set_pacer(pacer);
     dir
@@ -123,7 +123,7 @@ impl FileSystem for FailingWriteback {
 
 fn flush_fails_after_a_failed_writeback(hides_errors: bool) {
     let disk = Arc::new(FailingWriteback { volume: ext4(), hides_errors, errors: Mutex::default() });
-    let dir = open(&disk.volume, disk.clone(), Arc::default());
+    let dir = open(&disk.volume, Some(disk.clone()), Arc::default());
     let log = create(&dir, 0);
     append(&log);
     log.flush().unwrap();
@@ -144,10 +144,51 @@ fn wait_for_a_writeback_leaves_its_error_for_the_sync_too() {
     flush_fails_after_a_failed_writeback(true);
 }
 
+/// Appends ten batches, writes them back, and appends more than the sync after that may write.
+fn outrun_writeback(dir: &LogDir, log: &Arc<Log>) -> WrittenGroup {
+    (0..10).for_each(|_| append(log));
+    let written = dir.write_back(vec![log.clone()]);
+    (0..100).for_each(|_| append(log));
+    written
+}
+
+#[test]
+fn front_of_a_segment_survives_a_power_failure_after_its_sync_which_leaves_out_the_rest() {
+    for mut volume in [ext4(), Volume::new(volume::FileSystem::Xfs, 320)] {
+        for _ in 0..3 {
+            let dir = open(&volume, None, Arc::default());
+            let log = dir.logs().pop().unwrap_or_else(|| create(&dir, 0));
+            log.flush().unwrap();
+            let front = log.log_end_offset() + 10;
+            let written = outrun_writeback(&dir, &log);
+            assert_eq!(dir.flush_written(&written).remove(0).1.unwrap(), front);
+            volume.cut_power();
+            drop((written, log, dir));
+            volume.mount_again();
+            let end = open(&volume, None, Arc::default()).logs()[0].log_end_offset();
+            assert!((front..front + 100).contains(&end), "the log ends at {end} after a sync up to {front}");
+        }
+    }
+}
+
+#[test]
+fn failed_sync_of_the_front_of_a_segment_takes_the_directory_offline() {
+    let volume = ext4();
+    let dir = open(&volume, None, Arc::default());
+    let log = create(&dir, 0);
+    append(&log);
+    log.flush().unwrap();
+    let written = outrun_writeback(&dir, &log);
+    volume.set_failing(true);
+    let (_, flushed) = dir.flush_written(&written).remove(0);
+    volume.set_failing(false);
+    assert_eq!((flushed.is_err(), log.durable_offset(), dir.is_online()), (true, 1, false));
+}
+
 #[test]
 fn deletion_takes_no_permit_while_the_disk_is_short_of_space() {
     let (volume, pacer) = (ext4(), Arc::new(Unlimited::default()));
-    let dir = open(&volume, Arc::new(System), pacer.clone());
+    let dir = open(&volume, None, pacer.clone());
     let permits_to_delete = |log: Arc<Log>| {
         dir.delete(&log).unwrap();
         assert_eq!(dir.purge(NOW) + dir.purge(2 * NOW), 1);
