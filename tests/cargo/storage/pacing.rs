@@ -189,7 +189,8 @@ fn sync_leaves_out_what_a_fast_writer_has_appended_during_the_writeback_and_incl
 
 #[test]
 fn sync_covers_the_right_records_whatever_has_happened_since_the_writeback() {
-    let changes: [(fn(&Log), i64); 4] = [
+    type Change = fn(&Log);
+    let changes: [(Change, i64); 4] = [
         (|_| (), 32),
         (|log| _ = log.flush().unwrap(), 48),
         (|log| fill(log, 2 * MIB), 120),
