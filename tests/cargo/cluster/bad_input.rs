@@ -13,6 +13,7 @@ use jackdaw_test_support::messages::{
 use jackdaw_test_support::requests::{self, text};
 use jackdaw_test_support::{Client, Cluster, ClusterOptions, Options};
 
+use crate::lost_logs::snapshots::create_topic;
 use crate::{Producer, another, expected, texts};
 
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
@@ -203,28 +204,26 @@ impl Claim {
 #[test]
 fn a_fetch_in_the_name_of_a_replica_is_taken_from_that_broker_in_its_epoch_and_not_where_clients_connect() {
     let mut cluster = ClusterOptions::nodes(3).separate_listeners().start();
-    cluster.create_topic("asked", 1, 2, &[]);
+    let controller = cluster.controller();
+    create_topic(&cluster, "asked", &[controller, controller % 3 + 1]);
     let producer = Producer::new(&cluster);
     cluster.produce("asked", 0, &producer.batch(0, 10));
     // So that there are earlier epochs.
     let first = cluster.leader("asked", 0);
+    // A restart discards the node's log, which is the only one with these epochs if it is the controller.
+    let mut epochs = BTreeMap::from_iter(cluster.ids().into_iter().map(|id| (id, broker_epoch(&cluster, id))));
     cluster.restart(first);
     cluster.wait_for("both replicas in sync", |cluster| {
         (cluster.partition("asked", 0)?.isr_nodes.len() == 2).then_some(())
     });
+    epochs.insert(first, broker_epoch(&cluster, first));
     cluster.leader("asked", 0);
     let known = cluster.partition("asked", 0).unwrap();
     let (leader, leader_epoch) = (known.leader_id.0, known.leader_epoch);
     let replicas: Vec<i32> = known.replica_nodes.iter().map(|id| id.0).collect();
     let follower = replicas.iter().copied().find(|id| *id != leader).unwrap();
     let stranger = cluster.ids().into_iter().find(|id| !replicas.contains(id)).unwrap();
-    let claim = |broker| Claim {
-        broker,
-        broker_epoch: broker_epoch(&cluster, broker),
-        leader_epoch,
-        offset: 10,
-        last_epoch: 0,
-    };
+    let claim = |broker| Claim { broker, broker_epoch: epochs[&broker], leader_epoch, offset: 10, last_epoch: 0 };
     let (mut clients, mut brokers) = (cluster.client(leader), Client::connect(cluster.internal_address(leader)));
     // All of it true, and yet not by a client.
     let answer = claim(follower).fetch(&mut clients, "asked");
