@@ -28,8 +28,6 @@ fn start(settings: &[(&str, &str)]) -> (Broker, [Client; 2]) {
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\" user_bob=\"secret\";";
     let mut options = with_authorizer().set("sasl.enabled.mechanisms", "PLAIN").set("sasl.jaas.config", users);
     options = options.set("log.write.caching", true).set("transaction.state.log.num.partitions", 3);
-    // Each arena of glibc keeps freed memory, which would look like retained state.
-    options = options.environment("MALLOC_ARENA_MAX", "1");
     for listener in ["PLAINTEXT", "SASL_PLAINTEXT"] {
         options = options.argument("--listen").argument(format!("{listener}://127.0.0.1:0"));
     }

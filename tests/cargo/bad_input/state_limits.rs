@@ -23,7 +23,8 @@ const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
 
 /// Starts a broker that aborts if it allocates 256 MiB more than it has at startup.
 pub(crate) fn start_capped(options: Options) -> Broker {
-    let broker = options.start();
+    // Each arena of glibc keeps the address space of its largest response, and a busy machine uses more threads and so more arenas.
+    let broker = options.environment("MALLOC_ARENA_MAX", "1").start();
     let cap = Some((memory_kib(&broker, "VmData") * 1024 + 256 * MIB) as u64);
     let pid = Pid::from_raw(i32::try_from(broker.pid()).unwrap()).unwrap();
     prlimit(Some(pid), Resource::Data, Rlimit { current: cap, maximum: cap }).unwrap();
