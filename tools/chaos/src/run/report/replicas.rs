@@ -1,6 +1,8 @@
 //! Compares the logs of all replicas byte by byte, below the high watermark. Logs without retention must be complete. For a
 //! compacted topic, only the latest value of each key is compared.
 
+mod thinning;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fmt, fs};
@@ -47,7 +49,7 @@ pub(crate) struct Replica<'a> {
 
 impl Comparison {
     /// Compares the replicas of one partition; `end` is the high watermark. Unless it `may_delete`, each begins with the first
-    /// record there was.
+    /// record there was. The cluster's own topics may be compacted to different offsets.
     pub(crate) fn partition(&mut self, name: &str, end: i64, replicas: &[Replica<'_>], may_delete: bool) {
         self.partitions += 1;
         self.replicas += replicas.len();
@@ -88,8 +90,12 @@ impl Comparison {
         for (node, log) in logs {
             self.bytes += log.iter().map(|entry| entry.bytes.len() as u64).sum::<u64>();
             let differing = reference.iter().zip(log).find(|(one, other)| one.bytes != other.bytes);
-            if let Some((one, other)) = differing {
-                self.differences.push(format!("{name} differs between node {first} ({one}) and node {node} ({other})"));
+            let Some((one, other)) = differing else { continue };
+            let difference = format!("{name} differs between node {first} ({one}) and node {node} ({other})");
+            if !name.starts_with("__") {
+                self.differences.push(difference);
+            } else if let Err(why) = thinning::explains(reference, log) {
+                self.differences.push(format!("{difference}: {why}"));
             }
         }
     }

@@ -18,6 +18,7 @@ fn compared_by(compare: impl FnOnce(&mut Comparison, &[Replica<'_>]), nodes: &[&
     let dirs: Vec<_> = (1..=nodes.len()).map(|node| root.path().join(node.to_string())).collect();
     for (dir, segments) in dirs.iter().zip(nodes) {
         fs::create_dir_all(dir.join("t-0")).unwrap();
+        std::os::unix::fs::symlink("t-0", dir.join("__t-0")).unwrap();
         for (at, segment) in segments.iter().enumerate() {
             fs::write(dir.join(format!("t-0/{at:020}.log")), segment.concat()).unwrap();
         }
@@ -83,4 +84,23 @@ fn a_replica_that_ends_below_the_high_watermark_is_found() {
     let (a, b) = (batch(0, "a"), batch(1, "b"));
     let found = compared(2, &[&[&[a.clone(), b]], &[&[a]]]);
     assert!(found.len() == 1 && found[0].contains("node 2 ends at offset 1"), "{found:?}");
+}
+
+#[test]
+fn replica_of_an_internal_topic_may_lack_only_what_compaction_removes() {
+    let record = |offset, key: &str, value: &str| {
+        let mut builder = BatchBuilder::new(Codec::None).base_offset(offset);
+        builder.push(1, Some(key.as_bytes()), Some(value.as_bytes()), &[]);
+        builder.build().to_vec()
+    };
+    let whole = [record(0, "a", "1"), record(1, "b", "1"), record(2, "c", "1"), record(3, "b", "2")];
+    let found = |name: &str, other: &[Vec<u8>]| {
+        compared_by(|comparison, replicas| comparison.partition(name, 4, replicas, true), &[&[&whole], &[other]])
+    };
+    let without = |at: usize| [&whole[..at], &whole[at + 1..]].concat();
+    assert_eq!(found("__t-0", &without(1)), Vec::<String>::new());
+    assert_eq!(found("t-0", &without(1)).len(), 1);
+    assert!(found("__t-0", &without(2))[0].ends_with("only one has record 2, the latest of its key"));
+    let changed = [&whole[..3], &[record(3, "b", "3")]].concat();
+    assert!(found("__t-0", &changed)[0].ends_with("record 3 differs"));
 }
