@@ -84,7 +84,7 @@ use fetch_waiters::FetchWaiters;
 pub(crate) use fetch_waiters::UNKNOWN_BYTES;
 pub use fetch_waiters::{FetchWaiter, Reader, Watch};
 use fetcher_link::FetcherLink;
-pub(crate) use fetcher_link::{Rechecks, sync_replicas};
+pub(crate) use fetcher_link::{Rechecks, ReplicaSyncs, SyncErrors, sync_replicas};
 use jackdaw_broker_core::config::TopicConfig;
 use jackdaw_broker_core::metadata::names::is_internal;
 use jackdaw_broker_core::retention::history::RetentionHistory;

@@ -2,7 +2,8 @@
 //!
 //! - `fetchers`, `fetcher`, `round`: the tasks that fetch from other brokers. `assigned`, `replicas`: the partitions of one
 //!   fetcher, and which of them have changed. `session`: the follower's side of a fetch session, without IO. `silence`: detects
-//!   an unresponsive leader, and shows the leader that a busy follower is alive.
+//!   an unresponsive leader, and shows the leader that a busy follower is alive. `request`: builds the requests.
+//! - `lanes`, `overlap`: heavy topics get streams of their own, and are fetched during their syncs.
 //! - `isr`: requests ISR changes from the controller. `corruption`: finds the corrupt batches that stall followers.
 //! - `leader_offsets`: reads high watermarks and record times from the leaders, for the lag of groups.
 //!
@@ -37,11 +38,10 @@
 //!
 //! # Invariants
 //!
-//! - A follower's fetch offset means that its disk has every record below that offset. The exception is a fetch offset below a
-//!   high watermark that this leader has sent: it can neither commit a record nor let the follower join the ISR. So acks=all,
-//!   which waits for the leader's own sync and for the fetch offsets of the ISR, covers all their disks, and a broker that
-//!   restarts after a crash still has every record that it acknowledged and stays eligible. If it ran with `write.caching=true`,
-//!   or restarts on another disk, it leaves the ISR and the ELR.
+//! - A follower's disk has every record below its synced offset, which is its fetch offset unless the request names a lower one
+//!   (`replication/overlap.rs`). So acks=all, which waits for the leader's own sync and for the synced offsets of the ISR, covers all
+//!   their disks, and a broker that restarts after a crash still has every record that it acknowledged and stays eligible. If it ran
+//!   with `write.caching=true`, or restarts on another disk, it leaves the ISR and the ELR.
 //! - The log of a suspect replica is neither opened nor created while the replica is in the ISR or the ELR, or could still be
 //!   added to them under its previous broker epoch (`topics/verdict/suspects.rs`). The broker's registration removes the replica
 //!   from both, even as their last member (`broker/core/src/controller/registration/suspects.rs`).
@@ -81,16 +81,18 @@
 //!   (`docs/settings.md`) is checked.
 
 mod assigned;
-mod bulk_topics;
 mod corruption;
 mod fetcher;
 mod fetchers;
 mod isr;
+mod lanes;
 pub(crate) mod leader_offsets;
 mod log_starts;
+mod overlap;
 mod progress;
 mod recovery;
 mod replicas;
+mod request;
 mod round;
 pub(crate) mod session;
 mod silence;

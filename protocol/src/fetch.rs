@@ -7,6 +7,8 @@
 use bytes::{BufMut, Bytes};
 use uuid::Uuid;
 
+use crate::extensions::fields::{self, Extended};
+use crate::messages::fetch_request::FetchPartition;
 use crate::messages::{FetchRequest, StrBytes};
 use crate::produce::{Node, Reader, Topic, put_count, put_no_tags, put_nodes, put_string};
 use crate::splice::SPLICE_MIN;
@@ -46,6 +48,8 @@ pub struct PartitionRequest {
     pub current_leader_epoch: i32,
     /// The first offset to return.
     pub fetch_offset: i64,
+    /// The offset below which a follower has synced its log. It is the fetch offset, unless the follower reports a lower one.
+    pub synced_offset: i64,
     /// The leader epoch of the last record that the client has.
     pub last_fetched_epoch: i32,
     /// A follower's log start offset.
@@ -83,6 +87,8 @@ pub struct Request {
     pub forgotten: Vec<i32>,
     /// The client's rack, or empty.
     pub rack: StrBytes,
+    /// The request has [`fields::IS_SYNC_REPORT`].
+    pub is_sync_report: bool,
 }
 
 fn int32(reader: &mut Reader<'_>) -> Option<i32> {
@@ -105,16 +111,28 @@ fn topic(version: i16, reader: &mut Reader<'_>) -> Option<Topic> {
 
 #[inline]
 fn partition(version: i16, reader: &mut Reader<'_>) -> Option<PartitionRequest> {
+    let index = int32(reader)?;
+    let current_leader_epoch = if version >= LEADER_EPOCH_SINCE { int32(reader)? } else { -1 };
+    let fetch_offset = int64(reader)?;
     let partition = PartitionRequest {
-        index: int32(reader)?,
-        current_leader_epoch: if version >= LEADER_EPOCH_SINCE { int32(reader)? } else { -1 },
-        fetch_offset: int64(reader)?,
+        index,
+        current_leader_epoch,
+        fetch_offset,
+        synced_offset: fetch_offset,
         last_fetched_epoch: if version >= FLEXIBLE_SINCE { int32(reader)? } else { -1 },
         log_start_offset: if version >= LOG_START_OFFSET_SINCE { int64(reader)? } else { -1 },
         max_bytes: int32(reader)?,
     };
     reader.no_tags()?;
     Some(partition)
+}
+
+/// A malformed field proves no sync.
+fn synced_offset(partition: &FetchPartition) -> i64 {
+    if !partition.has_field(fields::SYNCED_OFFSET) {
+        return partition.fetch_offset;
+    }
+    partition.field(fields::SYNCED_OFFSET).unwrap_or(0).max(0).min(partition.fetch_offset)
 }
 
 /// A request body of version 0 to 3 as one of version 4, without a response limit if it has none, and read_uncommitted.
@@ -183,6 +201,7 @@ impl Request {
         let mut request = Request {
             replica_id,
             replica_epoch,
+            is_sync_report: decoded.has_field(fields::IS_SYNC_REPORT),
             max_wait_ms: decoded.max_wait_ms,
             min_bytes: decoded.min_bytes,
             max_bytes: decoded.max_bytes,
@@ -198,6 +217,7 @@ impl Request {
                 index: partition.partition,
                 current_leader_epoch: partition.current_leader_epoch,
                 fetch_offset: partition.fetch_offset,
+                synced_offset: synced_offset(partition),
                 last_fetched_epoch: partition.last_fetched_epoch,
                 log_start_offset: partition.log_start_offset,
                 max_bytes: partition.partition_max_bytes,
@@ -244,7 +264,7 @@ pub struct PartitionBody {
     pub extensions: Vec<(i32, Bytes)>,
 }
 
-/// The fields that precede the topics of a response.
+/// The fields of a response other than its topics and endpoints.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ResponseHead {
     /// How long the client has to wait before its next request.
@@ -253,12 +273,15 @@ pub struct ResponseHead {
     pub error_code: i16,
     /// 0 without a session.
     pub session_id: i32,
+    /// Whether to send [`fields::READS_SYNCED_OFFSET`]. A response that names new leaders leaves it out.
+    pub reads_synced_offset: bool,
 }
 
 /// Encodes the body of a response around its records, which are not copied. The caller writes as many topics and
 /// partitions as it announces.
 pub struct ResponseWriter {
     version: i16,
+    reads_synced_offset: bool,
     is_in_topic: bool,
     bytes: Vec<u8>,
     /// Records, each with the position in `bytes` that it precedes.
@@ -277,7 +300,8 @@ impl ResponseWriter {
             bytes.put_i32(head.session_id);
         }
         put_count(topics, version >= FLEXIBLE_SINCE, &mut bytes);
-        ResponseWriter { version, is_in_topic: false, bytes, spliced: Vec::new() }
+        let reads_synced_offset = head.reads_synced_offset;
+        ResponseWriter { version, reads_synced_offset, is_in_topic: false, bytes, spliced: Vec::new() }
     }
 
     /// Begins a topic, by name or by id as the version requires.
@@ -383,6 +407,9 @@ impl ResponseWriter {
         }
         if self.version >= LEADER_HINTS_SINCE && !nodes.is_empty() {
             put_nodes(nodes, &mut self.bytes);
+        } else if flexible && self.reads_synced_offset {
+            // One tagged field without content.
+            [1, fields::READS_SYNCED_OFFSET.tag as usize, 0].into_iter().for_each(|it| put_varint(it, &mut self.bytes));
         } else {
             put_no_tags(flexible, &mut self.bytes);
         }

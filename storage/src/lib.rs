@@ -12,7 +12,7 @@
 //! | a segment | `segment`, `index`, `names`, `walk`, `times`, `sketch` |
 //! | producer state and leader epochs | `producers`, `epochs` |
 //! | one sync for many logs | `journal`, `log/journaled`, `log/buffering`, `broker/src/partition/flusher.rs` |
-//! | bulk IO and back-pressure | `disk/pacing`, `disk/writeback`, `checkpointer/backlog`, `broker/core/src/bulk_io.rs` |
+//! | bulk IO and back-pressure | `heavy`, `disk/pacing`, `disk/writeback`, `checkpointer/backlog`, `broker/core/src/bulk_io.rs` |
 //! | startup and recovery | `dir/startup`, `closed`, `dir/known_times`, `recovery`, `dir/corruption` |
 //! | lost data | `segment_list`, `suspects`, `dir/lost_logs`, `dir/strays`, `write_time` |
 //! | retention | `retention`, `dir/retention_schedule`, `broker/src/tasks/retention` |
@@ -73,6 +73,7 @@ pub mod discard;
 mod disk;
 mod epochs;
 mod error;
+mod heavy;
 mod index;
 pub mod inspect;
 mod journal;
@@ -108,6 +109,7 @@ pub use disk::{Pacer, Permit, Work};
 pub use disk::{is_locked, lower_thread_priority, set_mmap_threshold, trim_heap};
 pub use epochs::EpochStart;
 pub use error::{AppendError, DeleteRecordsError, OpenError, ReadError, StorageError};
+pub use heavy::{HEAVY_BYTES, heavy_topics};
 pub use index::AbortedTxn;
 pub use journal::fuzzing;
 pub use log::excerpt::Excerpt;

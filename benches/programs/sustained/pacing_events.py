@@ -2,7 +2,7 @@
 
 import signal
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import NamedTuple
 
@@ -21,7 +21,8 @@ QUIET_RATE = 1000
 # A commit for each record.
 COMMITTER = Producer(QUIET_PARTITIONS, 1024, linger_ms=0)
 COMMIT_RATE = 100
-LARGE = Producer(12, 50_000)
+# Five requests of one producer carry 20 MB, which is less than a distant disk transfers during a commit.
+LARGE = Producer(12, 50_000, instances=2)
 SMALL_BATCHES = Producer(amount(400, quick=6), 16_000, batch_bytes=16_384)
 # Its buffer holds more than the five batches that are in flight.
 ONE_PARTITION = Producer(1, 1000, batch_bytes=16_384, buffered_bytes=1 << 20)
@@ -54,16 +55,16 @@ def replicated_bytes(site: Site, producer: Producer) -> int:
 
 
 def flood(producer: Producer, neighbour: Producer, rate: int, site: Site) -> Results:
-    """A producer writes as fast as it can, beside `rate` quiet records a second."""
+    """An application writes as fast as it can, beside `rate` quiet records a second."""
     # The first bytes with acks=1 only fill the page cache.
     warm_up = amount(2 if producer.is_acks_1 else 1, quick=0.1)
     total = site.fitting_seconds(warm_up + site.seconds, 1.5 if producer.is_acks_1 else 1)
     warm_up = min(warm_up, total / 3)
-    with (
-        site.temporary(TOPIC, producer) as heavy,
-        site.connected(QUIET, neighbour) as quiet,
-        in_background(heavy, "flood", 10 * total, site.fitting_bytes() // producer.record_bytes),
-    ):
+    records = site.fitting_bytes() // producer.record_bytes // producer.instances
+    with site.temporary(TOPIC, producer) as first, site.connected(QUIET, neighbour) as quiet, ExitStack() as running:
+        others = [running.enter_context(site.connected(TOPIC, producer)) for _ in range(producer.instances - 1)]
+        for heavy in [first, *others]:
+            running.enter_context(in_background(heavy, "flood", 10 * total, records))
         site.motion.sleep(warm_up)
         before = site.read()
         size = replicated_bytes(site, producer)

@@ -31,6 +31,8 @@ class Producer(NamedTuple):
     buffered_bytes: int = 64 << 20
     linger_ms: int = 5
     is_acks_1: bool = False
+    # The number of its producers when it writes as fast as it can.
+    instances: int = 1
 
     def options(self) -> list[str]:
         return [

@@ -10,6 +10,21 @@
 //!
 //! The journal's frames, the quorum's log, truncations, the last step of a move, `flush.messages`, startup and shutdown need no permit.
 //!
+//! # Heavy topics
+//!
+//! A topic is *heavy* where more than 128 KiB of it wait at once (`storage/src/heavy.rs`). That needs no history, so it already holds for
+//! the first bytes of a burst. Only a move to another stream costs something, so only that waits for a sustained rate.
+//!
+//! | a heavy topic | so that | in |
+//! |---|---|---|
+//! | shares the window in a frame of the journal | the frames of small commits stay small | `storage/src/journal/selection.rs` |
+//! | is flushed on threads of its own | small flushes do not wait behind it | `broker/src/partition/flush_scheduler.rs` |
+//! | is fetched during its syncs | neither the disk nor the stream's other topics wait | `broker/src/replication/overlap.rs` |
+//! | gets its own stream and larger fetches, if it stays heavy | no other topic waits for its transfer | `broker/src/replication/lanes.rs` |
+//!
+//! Two decisions use other sizes. The journal leaves a large tail to its segment (`storage/src/journal/policy.rs`), and the limit on
+//! unwritten bytes holds back the topics that have the most (`storage/src/checkpointer/backlog.rs`).
+//!
 //! # Invariants
 //!
 //! - If no piece is in flight, the next one is admitted. If none ends for [`OVERDUE`], those in flight leave the window. So
@@ -28,7 +43,7 @@ use jackdaw_storage::Work;
 pub use fair_queue::Class;
 use fair_queue::FairQueue;
 pub use meter::Meter;
-use window::{LEAST, MOST, OPERATION_BYTES, Window};
+use window::{MOST, OPERATION_BYTES, Window};
 
 /// A piece no longer counts once it has been in flight for this long while no other has ended.
 pub const OVERDUE: Duration = Duration::from_millis(100);
@@ -107,6 +122,12 @@ impl<T> Scheduler<T> {
         if self.is_paced { self.window.bytes(now) } else { MOST }
     }
 
+    /// The smallest piece, and the size into which writes must be divided. The kernel caches a write in folios of up to its size, and
+    /// writes back whole folios, so a larger one would exceed its piece. A smaller one costs more CPU time.
+    pub fn unit(&self, now: Duration) -> u64 {
+        if self.is_paced { 1 << (self.window.smallest().min(self.window(now)) / 2).ilog2() } else { LARGEST_PIECE }
+    }
+
     /// The bytes that writers may be ahead of the device, but no more than `most`.
     pub fn burst_bytes(&self, most: u64) -> u64 {
         self.meter.transferred_in(BURST).map_or(most, |bytes| bytes.max(LEAST_BURST_BYTES).min(most))
@@ -132,6 +153,7 @@ impl<T> Scheduler<T> {
         let window = self.window(now);
         // A power of two, so that the kernel divides it into operations of their largest size.
         let largest = 1 << (window / PIECES_IN_WINDOW).clamp(OPERATION_BYTES, LARGEST_PIECE).min(window / 2).ilog2();
+        let largest = self.unit(now).max(largest);
         let size = |request: &Request<T>| request.bytes.min(largest);
         loop {
             let free = window.saturating_sub(self.used);
@@ -154,7 +176,7 @@ impl<T> Scheduler<T> {
     pub fn end(&mut self, now: Duration, id: PieceId) {
         let Some(piece) = self.in_flight.remove(&id) else { return self.waiting.remove(id) };
         self.last_ended_at = now;
-        if self.used > LEAST || piece.is_overdue {
+        if self.used > self.window.smallest() || piece.is_overdue {
             self.crowded_until = self.crowded_until.max(now);
         }
         self.used -= if piece.is_overdue { 0 } else { piece.cost() };
@@ -163,8 +185,9 @@ impl<T> Scheduler<T> {
             return;
         }
         self.note_latency(now, piece.admitted_at);
+        let shows_rate = self.window.shows_rate(now - piece.admitted_at, !self.waiting.is_empty());
         // By its cost, so that the window also suits many small pieces, which the device's operations a second limit.
-        self.window.note_transfer(now, self.busy_since(piece.admitted_at), piece.cost(), !self.waiting.is_empty());
+        self.window.note_transfer(now, self.busy_since(piece.admitted_at), piece.cost(), shows_rate);
     }
 
     /// Ends an admitted request that has transferred nothing, and so shows nothing about the device.
@@ -179,23 +202,19 @@ impl<T> Scheduler<T> {
     pub fn note_frame(&mut self, now: Duration, began: Duration, bulk_bytes: u64) {
         let window = self.window.bytes(now);
         // A frame exceeds its budget by up to one tail, which must not keep it from ending a probe.
-        if bulk_bytes.min(window) > LEAST {
+        if bulk_bytes.min(window) > self.window.smallest() {
             // The next frame is probably as large, and it is not known until it ends.
             self.crowded_until = now + 2 * self.window.allowed_delay();
         }
         self.note_latency(now, began);
         if bulk_bytes > 0 {
-            self.window.note_transfer(
-                now,
-                self.busy_since(began),
-                bulk_bytes,
-                bulk_bytes >= window / 2 || !self.waiting.is_empty(),
-            );
+            let shows_rate = self.window.shows_rate(now - began, bulk_bytes >= window / 2 || !self.waiting.is_empty());
+            self.window.note_transfer(now, self.busy_since(began), bulk_bytes, shows_rate);
         }
     }
 
     fn note_latency(&mut self, now: Duration, began: Duration) {
-        if self.used <= LEAST && began >= self.crowded_until {
+        if self.used <= self.window.smallest() && began >= self.crowded_until {
             self.window.note_latency(now - began);
         }
     }

@@ -10,7 +10,8 @@
 //!
 //! A follower's request without a session and without partitions ends the preceding long poll on the same connection. The
 //! follower can then add partitions to its session immediately. On any connection, such a request also shows that the follower is
-//! alive, so the follower sends one while it receives a long response (`replication/silence.rs`).
+//! alive, so the follower sends one while it receives a long response (`replication/silence.rs`). A *sync report* is such a request
+//! that also raises the follower's synced offsets (`replication/overlap.rs`).
 
 mod confirmation;
 mod legacy;
@@ -28,6 +29,7 @@ use jackdaw_protocol::fetch::{BATCHES_SINCE, PartitionRequest, RACK_SINCE, Reque
 use jackdaw_protocol::messages::{Decodable, FetchRequest, FetchResponse, ResponseError};
 use jackdaw_protocol::produce::Topic;
 use jackdaw_security::acl::{Operation, ResourceType};
+use jackdaw_storage::HEAVY_BYTES;
 
 use super::shared::misuse;
 use super::shared::throttle::FetchQuota;
@@ -56,11 +58,11 @@ pub(super) fn serve(ctx: &Context<'_>, correlation_id: i32, body: Bytes, out: &m
         return legacy::serve(ctx, correlation_id, &body, out);
     }
     let mut flags = FollowerFlags::default();
-    let request = match decode(version, body, &mut flags) {
+    let mut request = match decode(version, body, &mut flags) {
         Ok(request) => request,
         Err(reason) => return Served::Close(reason),
     };
-    match fetch(&request, flags, ctx) {
+    match fetch(&mut request, flags, ctx) {
         ControlFlow::Break(response) => {
             response.write(correlation_id, version, out).map_or_else(Served::Close, |()| Served::Answered)
         }
@@ -93,7 +95,7 @@ impl Handler for FetchRequest {
             body.extend(response.parts);
             FetchResponse::decode(&mut body.freeze(), version).expect("the codec reads what ResponseWriter writes")
         };
-        match fetch(&Request::from_codec(version, self), FollowerFlags::default(), ctx) {
+        match fetch(&mut Request::from_codec(version, self), FollowerFlags::default(), ctx) {
             ControlFlow::Break(response) => Reply::Now(decode(response)),
             ControlFlow::Continue((fetch, awaited)) => Reply::later(async move { decode(fetch.wait(awaited).await) }),
         }
@@ -101,7 +103,10 @@ impl Handler for FetchRequest {
 }
 
 /// Begins a Fetch and reads its partitions once. Returns the response, or the fetch if it has to wait.
-fn fetch(request: &Request, flags: FollowerFlags, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Awaited)> {
+fn fetch(request: &mut Request, flags: FollowerFlags, ctx: &Context<'_>) -> ControlFlow<Response, (Fetch, Awaited)> {
+    if request.is_sync_report {
+        replica::take_sync_report(request, ctx);
+    }
     let fetch = match Fetch::begin(request, flags, ctx) {
         Ok(fetch) => fetch,
         Err(error) => return ControlFlow::Break(Response::session_error(ctx.api_version, error)),
@@ -290,7 +295,8 @@ impl Fetch {
         let bytes = round.progress.bytes;
         let throttle_time_ms = self.quota.as_ref().map_or(0, |quota| quota.excess_ms(&self.broker, bytes));
         let session_id = self.keep(set, &round, throttle_time_ms == 0);
-        let head = ResponseHead { throttle_time_ms, error_code: 0, session_id };
+        let reads_synced_offset = self.client.follower.is_some() && bytes as u64 > HEAVY_BYTES;
+        let head = ResponseHead { throttle_time_ms, error_code: 0, session_id, reads_synced_offset };
         if throttle_time_ms > 0 {
             // The throttled client waits and repeats its request, so the partitions stay pending.
             return Response::empty(self.version, head);
@@ -419,9 +425,15 @@ fn with_topics<'a, T>(topics: &'a [(TopicKey, usize)], items: &'a [T]) -> impl I
 
 fn params(named: &PartitionRequest) -> Params {
     let PartitionRequest {
-        fetch_offset, log_start_offset, max_bytes, current_leader_epoch, last_fetched_epoch, ..
+        fetch_offset,
+        synced_offset,
+        log_start_offset,
+        max_bytes,
+        current_leader_epoch,
+        last_fetched_epoch,
+        ..
     } = *named;
-    Params { fetch_offset, log_start_offset, max_bytes, current_leader_epoch, last_fetched_epoch }
+    Params { fetch_offset, synced_offset, log_start_offset, max_bytes, current_leader_epoch, last_fetched_epoch }
 }
 
 /// Looks up and authorizes the partitions that are new or whose metadata has changed. Consecutive partitions of a topic share one

@@ -22,14 +22,15 @@ pub(crate) struct Device {
     most_burst_bytes: u64,
     /// Copies of the scheduler's values, which appends read.
     window: AtomicU64,
+    unit: AtomicU64,
     burst_bytes: AtomicU64,
 }
 
 impl Device {
     pub(crate) fn new(clock: Arc<Clock>, most_burst_bytes: u64, is_paced: bool) -> Arc<Device> {
         let scheduler = Mutex::new(Scheduler::new(is_paced));
-        let (window, burst_bytes) = Default::default();
-        let device = Device { clock, scheduler, most_burst_bytes, window, burst_bytes };
+        let (window, unit, burst_bytes) = Default::default();
+        let device = Device { clock, scheduler, most_burst_bytes, window, unit, burst_bytes };
         device.admit(&mut device.scheduler.lock());
         Arc::new(device)
     }
@@ -39,6 +40,7 @@ impl Device {
         let now = self.clock.monotonic();
         scheduler.admit(now, |waiter| _ = waiter.notify_one());
         self.window.store(scheduler.window(now), Ordering::Relaxed);
+        self.unit.store(scheduler.unit(now), Ordering::Relaxed);
         self.burst_bytes.store(scheduler.burst_bytes(self.most_burst_bytes), Ordering::Relaxed);
     }
 }
@@ -141,6 +143,10 @@ impl Pacer for BulkIo {
 
     fn window(&self) -> u64 {
         self.device.window.load(Ordering::Relaxed)
+    }
+
+    fn unit(&self) -> u64 {
+        self.device.unit.load(Ordering::Relaxed)
     }
 
     fn burst_bytes(&self) -> u64 {

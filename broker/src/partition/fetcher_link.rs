@@ -1,5 +1,5 @@
 //! What a follower replica and its fetcher share: notice of changes, so that the fetcher need not poll idle partitions,
-//! and the wait for the sync that precedes each request.
+//! and the waits for its syncs.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
@@ -17,13 +17,13 @@ use super::{NotDurable, Partition};
 pub(crate) type Rechecks = Mutex<HashSet<(Uuid, i32)>>;
 
 /// Failed syncs, by topic id and partition index.
-type SyncErrors = Vec<((Uuid, i32), StorageError)>;
+pub(crate) type SyncErrors = Vec<((Uuid, i32), StorageError)>;
 
 /// The state that a follower replica keeps to notify its fetcher of changes and of completed syncs.
 #[derive(Default)]
 pub(super) struct FetcherLink {
     rechecks: Weak<Rechecks>,
-    sync: Option<SyncWait>,
+    syncs: Vec<SyncWait>,
 }
 
 /// A fetcher's wait for one log.
@@ -31,7 +31,7 @@ struct SyncWait {
     offset: i64,
     errors: Arc<Mutex<SyncErrors>>,
     /// Shared by the waits for all logs that are synced together. Dropping the last clone wakes the fetcher, once.
-    _pending: Arc<oneshot::Sender<()>>,
+    pending: Arc<oneshot::Sender<()>>,
 }
 
 impl Partition {
@@ -68,36 +68,63 @@ impl Partition {
         append()
     }
 
-    /// Ends the fetcher's wait, unless this sync began too early to cover its records.
+    /// Ends the fetcher's waits, except those whose records this sync began too early to cover.
     pub(super) fn end_fetcher_sync(&self, result: &Result<i64, NotDurable>) {
         let is_over = |wait: &mut SyncWait| {
             let log = self.log();
             result.is_err() || log.durable_offset() >= wait.offset.min(log.log_end_offset())
         };
-        let wait = self.fetcher_link.lock().sync.take_if(is_over);
-        if let (Some(wait), Err(NotDurable::Storage(error))) = (wait, result) {
-            wait.errors.lock().push(((self.topic_id, self.index), error.clone()));
+        for wait in self.fetcher_link.lock().syncs.extract_if(.., is_over) {
+            if let Err(NotDurable::Storage(error)) = result {
+                wait.errors.lock().push(((self.topic_id, self.index), error.clone()));
+            }
         }
     }
 }
 
-/// Has the flushers of all log directories sync these logs in parallel, and waits for at most `timeout`. Returns the
-/// failures. The caller must check which logs are synced.
-pub(crate) async fn sync_replicas(partitions: &[Arc<Partition>], timeout: Duration) -> SyncErrors {
-    let (pending, done) = oneshot::channel();
-    let (pending, errors) = (Arc::new(pending), Arc::new(Mutex::new(Vec::new())));
-    sync_together(partitions.iter().map(|partition| {
-        let location = partition.location.load_full();
-        let offset = location.log.log_end_offset();
-        partition.fetcher_link.lock().sync =
-            Some(SyncWait { offset, errors: errors.clone(), _pending: pending.clone() });
-        (partition.clone(), location)
-    }));
-    drop(pending);
-    if !timeout.is_zero() {
-        let _ = tokio::time::timeout(timeout, done).await;
+/// The syncs of some replicas, which the flushers of their log directories run in parallel. Dropping it stops none.
+pub(crate) struct ReplicaSyncs {
+    ended: oneshot::Receiver<()>,
+    errors: Arc<Mutex<SyncErrors>>,
+}
+
+impl ReplicaSyncs {
+    /// Requests syncs of all records that these logs have now.
+    pub(crate) fn start<'a>(partitions: impl IntoIterator<Item = &'a Arc<Partition>>) -> ReplicaSyncs {
+        let (pending, ended) = oneshot::channel();
+        let pending = Arc::new(pending);
+        let errors = Arc::new(Mutex::new(Vec::new()));
+        sync_together(partitions.into_iter().map(|partition| {
+            let location = partition.location.load_full();
+            let offset = location.log.log_end_offset();
+            let waits = &mut partition.fetcher_link.lock().syncs;
+            // The fetcher repeats its request while a disk hangs.
+            waits.retain(|wait| !wait.pending.is_closed());
+            waits.reserve_exact(1);
+            waits.push(SyncWait { offset, errors: errors.clone(), pending: pending.clone() });
+            (partition.clone(), location)
+        }));
+        ReplicaSyncs { ended, errors }
     }
-    std::mem::take(&mut *errors.lock())
+
+    /// Completes once, when every sync has succeeded or failed.
+    pub(crate) fn ended(&mut self) -> impl Future + Unpin {
+        &mut self.ended
+    }
+
+    /// The failures so far.
+    pub(crate) fn into_errors(self) -> SyncErrors {
+        std::mem::take(&mut *self.errors.lock())
+    }
+}
+
+/// Syncs these logs, waits for at most `timeout`, and returns the failures. The caller must check which logs are synced.
+pub(crate) async fn sync_replicas(partitions: &[Arc<Partition>], timeout: Duration) -> SyncErrors {
+    let mut syncs = ReplicaSyncs::start(partitions);
+    if !timeout.is_zero() {
+        let _ = tokio::time::timeout(timeout, syncs.ended()).await;
+    }
+    syncs.into_errors()
 }
 
 #[cfg(test)]

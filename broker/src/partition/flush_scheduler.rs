@@ -1,14 +1,13 @@
 //! Selects the next job for the sync threads of a log directory from the waiting logs. No I/O.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use jackdaw_broker_core::limits::SYNC_THREADS;
+use jackdaw_storage::heavy_topics;
 
 /// The most logs that one thread flushes before it reports their results.
 const FLUSH_LOGS_MAX: usize = 64;
-/// A topic that has more to write than this is flushed in bulk jobs.
-const SMALL_BYTES: u64 = 128 << 10;
 /// The most bulk jobs of one topic, so that another one finds a thread.
 const TOPIC_THREADS: usize = SYNC_THREADS / 2;
 
@@ -20,7 +19,7 @@ pub(super) enum SyncJob {
     Journal,
     /// Syncs the files of logs that could not be synced through the journal. These logs are divided among the free threads.
     Flush,
-    /// The same for the logs of topics that have much to write. These jobs have their own threads, so they delay no small flush.
+    /// The same for the logs of heavy topics. These jobs have their own threads, so they delay no small flush.
     /// One thread can fill the device's window, so a job takes all waiting logs of its topic. The threads that this leaves free write
     /// back the next logs during its sync. A job takes several topics only if more are waiting than threads are free.
     Bulk(Vec<Arc<str>>),
@@ -138,10 +137,9 @@ impl<T> FlushScheduler<T> {
             }
         }
         self.asked.splice(..0, postponed);
-        let mut totals: HashMap<Arc<str>, u64> = HashMap::new();
-        left.iter().for_each(|(_, topic, bytes)| *totals.entry(topic.clone()).or_default() += bytes);
+        let heavy = heavy_topics(left.iter().map(|(_, topic, bytes)| (topic.clone(), *bytes)));
         for (log, topic, _) in left {
-            let flushes = if totals[&topic] > SMALL_BYTES { self.bulk_of(topic) } else { &mut self.small };
+            let flushes = if heavy.contains_key(&topic) { self.bulk_of(topic) } else { &mut self.small };
             flushes.logs.push_back(log);
         }
     }

@@ -2,8 +2,9 @@
 //!
 //! Each log directory has a few threads. One thread at a time writes the new records of all waiting logs to the directory's journal, and
 //! makes them durable with one sync. The other threads *flush* the logs that could not be synced that way: they sync those logs' own
-//! files, each log on one thread only. The next sync of a log starts as soon as the last one has ended, and covers everything that was
-//! appended meanwhile. The only timer is that of `flush.ms`. `flush_scheduler` selects each thread's job.
+//! files. The next sync of a log starts as soon as the last one has ended, and covers everything that was appended meanwhile. After a
+//! large tail, it starts once the last one has sent all its bytes to the disk, which would otherwise idle while the file system commits them.
+//! The only timer is that of `flush.ms`. `flush_scheduler` selects each thread's job.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +15,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::latency::Histogram;
-use jackdaw_storage::{Journaled, Log, LogDir, Pacer as _, StorageError};
+use jackdaw_storage::{HEAVY_BYTES, Journaled, Log, LogDir, Pacer as _, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::bulk_io::BulkIo;
@@ -29,7 +30,7 @@ use crate::spawn::{OnFailure, Supervisor};
 pub(super) struct SyncState {
     /// A sync was requested and has not begun yet.
     asked: AtomicBool,
-    /// A thread is syncing the log. Changed under the lock of the queue.
+    /// A job has the log, so no other one may take it. Changed under the lock of the queue.
     running: AtomicBool,
     /// A delayed sync is scheduled, as for `flush.ms`.
     later: AtomicBool,
@@ -61,6 +62,18 @@ struct SyncQueue {
     /// The threads that were woken and have not run yet.
     waking: usize,
     stopping: bool,
+}
+
+impl SyncQueue {
+    /// Lets other jobs take these logs, and queues those whose sync was requested during their last job.
+    fn release(&mut self, logs: &[SyncTarget]) {
+        for (partition, location) in logs {
+            location.sync.running.store(false, Ordering::Relaxed);
+            if location.sync.asked.load(Ordering::Acquire) {
+                self.turns.ask((partition.clone(), location.clone()));
+            }
+        }
+    }
 }
 
 /// The sync threads of one log directory.
@@ -228,7 +241,16 @@ impl Flusher {
             let mut job = RunningJob { flusher: self, turn, wanted, postponed: Vec::new(), left: Vec::new() };
             match job.turn {
                 SyncJob::Journal => self.journal(&mut job),
-                SyncJob::Flush | SyncJob::Bulk(_) => self.flush(&job.wanted),
+                SyncJob::Bulk(_) if have_large_tails(&job.wanted) => {
+                    let wanted = job.wanted.clone();
+                    self.flush(&wanted, || {
+                        let mut asked = self.asked.lock();
+                        job.wanted.clear();
+                        asked.release(&wanted);
+                        self.call_thread(asked);
+                    });
+                }
+                SyncJob::Flush | SyncJob::Bulk(_) => self.flush(&job.wanted, || ()),
             }
         }
     }
@@ -264,11 +286,12 @@ impl Flusher {
         }
     }
 
-    fn flush(&self, wanted: &[SyncTarget]) {
+    /// `on_started` is called once all bytes of the logs are on their way to the disk.
+    fn flush(&self, wanted: &[SyncTarget], on_started: impl FnOnce()) {
         let (logs, stopwatch, delays_commits) = (begin(wanted), self.clock.stopwatch(), self.delays_commits(wanted));
         let commit_syncs = delays_commits.then_some(&self.health.commit_syncs);
         commit_syncs.inspect(|syncs| syncs.lock().begin_writeback());
-        let written = self.dir.write_back(logs);
+        let written = self.dir.write_back(logs, on_started);
         commit_syncs.inspect(|syncs| syncs.lock().end_writeback());
         let (results, _) = self.measure(delays_commits, || self.dir.flush_written(&written), || true);
         self.log_syncs.record(stopwatch.elapsed());
@@ -371,13 +394,13 @@ impl Drop for RunningJob<'_> {
     fn drop(&mut self) {
         let mut asked = self.flusher.asked.lock();
         asked.turns.end(&self.turn, std::mem::take(&mut self.postponed), std::mem::take(&mut self.left));
-        for wanted in &self.wanted {
-            wanted.1.sync.running.store(false, Ordering::Relaxed);
-            if wanted.1.sync.asked.load(Ordering::Acquire) {
-                asked.turns.ask(wanted.clone());
-            }
-        }
+        asked.release(&self.wanted);
     }
+}
+
+/// Whether the average log is heavy by itself. More frequent flushes of smaller tails would cost more operations than they save time.
+fn have_large_tails(logs: &[SyncTarget]) -> bool {
+    logs.iter().map(|(_, location)| location.log.unwritten_bytes()).sum::<u64>() > HEAVY_BYTES * logs.len() as u64
 }
 
 /// Returns the logs of a sync that is about to begin, and clears their request flags: later appends must request another sync.

@@ -1,8 +1,7 @@
 //! A leader's state of its followers, from which it computes the high watermark and the ISR. No I/O.
 //!
-//! A fetch offset means that the follower has synced all records below it. So the records below the high watermark, the lowest
-//! fetch offset in the ISR, are on the disks of all in-sync replicas. Only a fetch offset below the high watermark may be
-//! unsynced.
+//! A follower reports its *synced offset*, below which its disk has all records. That is its fetch offset, unless it fetches during
+//! a sync. So the records below the high watermark, the lowest synced offset in the ISR, are on the disks of all in-sync replicas.
 //!
 //! An ISR change takes effect when the controller has committed it. Until then the leader uses whichever set is safer: for the
 //! high watermark, the union of the old and the new ISR (the "maximal ISR" of KIP-497); for `min.insync.replicas`, the committed
@@ -63,6 +62,25 @@ impl Surroundings<'_> {
     }
 }
 
+/// The offsets that a follower reports.
+#[derive(Clone, Copy, Debug)]
+pub struct Position {
+    /// The follower's log end offset.
+    pub fetch_offset: i64,
+    /// The follower's disk has the records below this offset, which is at most the fetch offset.
+    pub synced_offset: i64,
+    /// The follower's log start offset.
+    pub log_start: i64,
+}
+
+impl Position {
+    /// A follower that has synced its whole log.
+    #[cfg(test)]
+    pub(crate) fn synced(offset: i64, log_start: i64) -> Position {
+        Position { fetch_offset: offset, synced_offset: offset, log_start }
+    }
+}
+
 /// The leader's state of one follower.
 #[derive(Clone, Debug)]
 pub(crate) struct Follower {
@@ -70,8 +88,10 @@ pub(crate) struct Follower {
     pub id: i32,
     /// The broker epoch of the follower's last fetch; -1 if it has not fetched in this leader epoch.
     pub broker_epoch: i64,
-    /// The follower's last fetch offset; `None` before its first fetch.
+    /// The follower's synced offset; `None` before its first fetch.
     pub end: Option<i64>,
+    /// The follower's last fetch offset, which proves no sync.
+    pub fetch_offset: Option<i64>,
     /// The follower's log start offset.
     pub log_start: i64,
     caught_up_at: Option<Duration>,
@@ -112,6 +132,7 @@ impl Follower {
             id,
             broker_epoch: -1,
             end: None,
+            fetch_offset: None,
             log_start: -1,
             caught_up_at,
             fetched_at: Duration::ZERO,
@@ -137,7 +158,7 @@ impl Follower {
         if is_empty {
             self.resumed_from = None;
         }
-        self.copied_at = match self.end {
+        self.copied_at = match self.fetch_offset {
             _ if offset >= leader_end => None,
             Some(end) if offset == end && self.copied_at.is_some() => self.copied_at,
             _ if is_empty => Some(now),
@@ -400,9 +421,10 @@ impl Leader {
         self.committed = self.committed.min(end);
         self.deleted = self.deleted.min(end);
         self.windows = None;
-        for follower in self.followers.iter_mut().filter(|follower| follower.end > Some(end)) {
+        for follower in self.followers.iter_mut().filter(|follower| follower.fetch_offset > Some(end)) {
             follower.leave_session();
             follower.end = None;
+            follower.fetch_offset = None;
         }
     }
 
@@ -417,7 +439,7 @@ impl Leader {
         self.followers.iter().find(|follower| follower.id == id).map(|follower| follower.log_start)
     }
 
-    /// Records a follower's fetch at `offset`.
+    /// Records a follower's fetch.
     ///
     /// # Errors
     /// The broker is not a replica, or its broker epoch is stale. The state is then unchanged.
@@ -425,11 +447,11 @@ impl Leader {
         &mut self,
         id: i32,
         broker_epoch: i64,
-        offset: i64,
-        log_start: i64,
+        position: Position,
         leader_end: i64,
         now: Duration,
     ) -> Result<(), FetchRefused> {
+        let Position { fetch_offset: offset, synced_offset, log_start } = position;
         let leader_end = self.available_end(leader_end, now);
         let has_backlog = offset < self.committed && !self.counts(id);
         let follower = self.followers.iter_mut().find(|follower| follower.id == id);
@@ -441,6 +463,7 @@ impl Leader {
         if broker_epoch > follower.broker_epoch {
             follower.leave_session();
         }
+        // The fetch offset decides whether a follower keeps up, because one whose sync is late stops fetching the partition.
         if offset >= leader_end {
             follower.caught_up_at = Some(now);
         } else if offset >= follower.leader_end_then && follower.end.is_some() {
@@ -450,17 +473,27 @@ impl Leader {
             // A follower with a backlog may be throttled, so the high watermark must not wait for it.
             follower.caught_up_at = None;
         }
-        if offset >= leader_end || follower.end.is_none_or(|end| offset > end) {
+        let has_progressed = follower.end < Some(synced_offset) || follower.fetch_offset < Some(offset);
+        if synced_offset >= leader_end || has_progressed {
             follower.is_stuck = false;
-            follower.stands_since = (offset < leader_end).then_some(now);
+            follower.stands_since = (synced_offset < leader_end).then_some(now);
         }
         follower.track_copy(offset, log_start, leader_end, now);
         (follower.broker_epoch, follower.asks) = (broker_epoch, true);
-        follower.end = Some(offset);
+        follower.end = Some(synced_offset);
+        follower.fetch_offset = Some(offset);
         follower.log_start = log_start;
         follower.fetched_before = std::mem::replace(&mut follower.fetched_at, now);
         follower.leader_end_then = leader_end;
         Ok(())
+    }
+
+    /// Raises the synced offset of a follower's last fetch. A report about any other fetch is ignored.
+    pub fn synced(&mut self, id: i32, broker_epoch: i64, position: Position) {
+        let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id) else { return };
+        if follower.broker_epoch == broker_epoch && follower.fetch_offset == Some(position.fetch_offset) {
+            follower.end = follower.end.max(Some(position.synced_offset));
+        }
     }
 
     /// Records the session of the follower's latest fetch. A fetch that continues a session proves that the follower received the
@@ -591,7 +624,8 @@ impl Leader {
     /// Marks a follower that has fetched at `offset`, below the removal offset, as copying the log. Returns its log end offset
     /// when the copy began; `None` if its log was empty then.
     pub(super) fn keep_ahead_of(&mut self, id: i32, offset: i64, now: Duration) -> Option<i64> {
-        let follower = self.followers.iter_mut().find(|follower| follower.id == id && follower.end == Some(offset))?;
+        let follower =
+            self.followers.iter_mut().find(|follower| follower.id == id && follower.fetch_offset == Some(offset))?;
         if follower.copied_at.is_none() {
             (follower.copied_at, follower.resumed_from) = (Some(now), Some(offset));
         }

@@ -12,7 +12,7 @@ use jackdaw_broker_core::fetch::session::Params;
 use jackdaw_protocol::records::Header;
 use jackdaw_storage::{AbortedTxn, Log, ReadError, StorageError, Work};
 
-use super::leader::{FetchRefused, Leader};
+use super::leader::{FetchRefused, Leader, Position};
 use super::throttle::Allowances;
 use super::{Divergence, NotServed, Partition, Reader, ReplicaRefused, View};
 
@@ -417,26 +417,41 @@ impl Partition {
         self.divergence(params.last_fetched_epoch, params.fetch_offset)
     }
 
-    /// Records a follower's fetch offset, and returns whether it counts: it does only where the two logs agree.
-    /// `replica` is as for [`Partition::replica_fetched`].
-    pub(crate) fn record_fetch(
-        self: &Arc<Self>,
-        replica: (i32, i64, Option<i32>),
-        params: &Params,
-    ) -> Result<bool, ReadFailure> {
+    /// Whether a follower's offsets count: they do only where the two logs agree.
+    fn agrees_with(&self, replica: i32, params: &Params) -> Result<bool, ReadFailure> {
         self.check_leader(params.current_leader_epoch)?;
         if params.last_fetched_epoch > self.leader_epoch() {
             return Err(ReadFailure::EpochAhead);
         }
         let log = self.log();
         let has_offset = (log.log_start_offset()..=log.log_end_offset()).contains(&params.fetch_offset);
-        if !has_offset || log.quarantine().is_some() || self.follower_divergence(replica.0, params).is_some() {
+        Ok(has_offset && log.quarantine().is_none() && self.follower_divergence(replica, params).is_none())
+    }
+
+    /// Records a follower's offsets, and returns whether they count. `replica` is as for [`Partition::replica_fetched`].
+    pub(crate) fn record_fetch(
+        self: &Arc<Self>,
+        replica: (i32, i64, Option<i32>),
+        params: &Params,
+    ) -> Result<bool, ReadFailure> {
+        if !self.agrees_with(replica.0, params)? {
             return Ok(false);
         }
-        match self.replica_fetched(params.current_leader_epoch, replica, params.fetch_offset, params.log_start_offset) {
+        match self.replica_fetched(params.current_leader_epoch, replica, position(params)) {
             Ok(()) => Ok(true),
             Err(ReplicaRefused::NotServed(error)) => Err(error.into()),
             Err(ReplicaRefused::Fetch(error)) => Err(ReadFailure::NotFollower(error)),
+        }
+    }
+
+    /// Records that a follower, with this broker id and broker epoch, has synced more since its last fetch.
+    pub(crate) fn record_sync(self: &Arc<Self>, (replica, broker_epoch): (i32, i64), params: &Params) {
+        let role = self.role.load();
+        if let Some(leading) = role.leading().filter(|_| role.epoch == params.current_leader_epoch)
+            && matches!(self.agrees_with(replica, params), Ok(true))
+        {
+            leading.state.lock().synced(replica, broker_epoch, position(params));
+            self.update_replicas();
         }
     }
 
@@ -456,6 +471,14 @@ impl Partition {
     /// Loads the records of the reads that will probably follow this one. It blocks on the disk.
     pub(super) fn read_ahead(&self, reader: Reader, offset: i64, max_bytes: usize) {
         Arc::clone(&self.log()).read_ahead(offset, max_bytes, work_of(reader));
+    }
+}
+
+fn position(params: &Params) -> Position {
+    Position {
+        fetch_offset: params.fetch_offset,
+        synced_offset: params.synced_offset,
+        log_start: params.log_start_offset,
     }
 }
 

@@ -14,7 +14,7 @@ use jackdaw_storage::{AppendError, Arrival, Buffering, StorageError};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::fetch_waiters::UNKNOWN_BYTES;
-use super::leader::{Answer, FetchRefused, Follower, Leader, Proposal, Surroundings};
+use super::leader::{Answer, FetchRefused, Follower, Leader, Position, Proposal, Surroundings};
 use super::location::LogLocation;
 use super::traffic::Flow;
 use super::{NotDurable, Partition, View, follower};
@@ -440,7 +440,7 @@ impl Partition {
         })
     }
 
-    /// Records a follower's fetch at `offset` in leader epoch `epoch`. `session` is the fetch session that the request continues.
+    /// Records a follower's fetch in leader epoch `epoch`. `session` is the fetch session that the request continues.
     ///
     /// # Errors
     /// The broker is not a replica, its broker epoch is stale, or this broker is not the leader in `epoch`.
@@ -448,8 +448,7 @@ impl Partition {
         self: &Arc<Self>,
         epoch: i32,
         (replica, broker_epoch, session): (i32, i64, Option<i32>),
-        offset: i64,
-        log_start: i64,
+        position: Position,
     ) -> Result<(), ReplicaRefused> {
         let role = self.role.load();
         check_epoch(epoch.max(0), role.epoch)?;
@@ -464,17 +463,17 @@ impl Partition {
         let mut state = leading.state.lock();
         state.inherit_deletions(replica, broker_epoch, log.log_start_offset());
         let log_start_before = state.log_start_of(replica);
-        state.fetched(replica, broker_epoch, offset, log_start, end, leading.view.now())?;
+        state.fetched(replica, broker_epoch, position, end, leading.view.now())?;
         state.went_on(replica, session);
         drop(state);
-        if log_start_before != Some(log_start) {
+        if log_start_before != Some(position.log_start) {
             leading.view.log_starts.notify_waiters();
             if leading.view.selects_by_rack() {
                 // This follower may have become the preferred replica of a consumer.
                 self.fetchers.wake_all();
             }
         }
-        self.sent_to_follower(offset);
+        self.sent_to_follower(position.fetch_offset);
         self.update_replicas();
         Ok(())
     }

@@ -25,8 +25,8 @@ pub(super) enum Move {
     Reconfigured,
     /// The replica has started or finished catching up.
     To(Traffic),
-    /// A response has shown that the partition's whole topic is [bulk](super::bulk_topics).
-    Bulk,
+    /// The partition's topic was heavy in a response, with these bytes, so it may need a [lane](super::lanes).
+    Heavy(u64),
 }
 
 /// The class of a fetcher. Heavy topics, and replicas that are far behind, have their own fetchers, so that their large responses
@@ -35,8 +35,8 @@ pub(super) enum Move {
 pub(super) enum Traffic {
     #[default]
     InSync,
-    /// In-sync replicas of the [bulk topics](super::bulk_topics) in this lane.
-    Bulk(u8),
+    /// In-sync replicas of the heavy topics in this [lane](super::lanes).
+    Lane(u8),
     CatchUp,
     /// In-sync replicas of diskless topics, whose rounds wait for downloads.
     Diskless,
@@ -89,11 +89,11 @@ impl Assigned {
         }
     }
 
-    /// Reports that a response had much of this topic.
-    pub(super) fn report_bulk(&self, topic: Uuid) {
+    /// Reports the bytes of a topic that was heavy in a response.
+    pub(super) fn report_heavy(&self, topic: Uuid, bytes: u64) {
         if let Some((_, report_move)) = &self.home {
             // Sending fails only during shutdown.
-            let _ = report_move.send(((topic, 0), Move::Bulk));
+            let _ = report_move.send(((topic, 0), Move::Heavy(bytes)));
         }
     }
 

@@ -60,7 +60,7 @@ fn positions(partition: &Partition, brokers: &Brokers) -> Vec<Position> {
     let end = partition.log().log_end_offset();
     let positions = partition.with_leader(|leader| {
         let positions = leader.followers().iter().filter_map(|follower| {
-            let offset = follower.end.filter(|offset| *offset < end)?;
+            let offset = follower.fetch_offset.filter(|offset| *offset < end)?;
             let broker = brokers.get(&follower.id)?;
             (broker.is_active && broker.epoch == follower.broker_epoch).then_some(Position {
                 partition: (partition.topic_id(), partition.index()),

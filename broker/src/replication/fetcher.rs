@@ -1,10 +1,9 @@
 //! A fetcher: one task that follows one leader for its share of the partitions in one log directory.
 //!
 //! The fetcher works in *rounds*. A round syncs what the last one appended, requests records from the end of each log, and
-//! appends them. So a fetch offset means that this broker's disk has everything below it. A round touches only the partitions
-//! that changed (`replicas`). Below the leader's high watermark, a fetch offset acknowledges nothing, so a replica that is
-//! catching up syncs concurrently with its next requests and appends. A partition that has failed, is being truncated, or waits
-//! for a slow or busy disk leaves the fetch session and delays no other.
+//! appends them. So a fetch offset means that this broker's disk has everything below it. Only heavy topics are fetched during their
+//! syncs (`overlap`). A round touches only the partitions that changed (`replicas`). A partition that has failed, is being truncated, or
+//! waits for a slow or busy disk leaves the fetch session and delays no other.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -16,26 +15,25 @@ use jackdaw_broker_core::health::TICK;
 use jackdaw_broker_core::limits;
 use jackdaw_broker_core::metadata::losses;
 use jackdaw_protocol::extensions::fields::{self, Extended};
-use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
-use jackdaw_protocol::messages::{FetchRequest, FetchResponse, ResponseError};
+use jackdaw_protocol::messages::{FetchResponse, ResponseError};
 use jackdaw_tiered::diskless;
 use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
-use uuid::Uuid;
 
 use super::assigned::{Assigned, DirId, Traffic, dir_of};
 use super::log_starts::LogStarts;
+use super::overlap::{self, Overlap};
 use super::progress::Progress;
 use super::recovery::NewRecords;
 use super::replicas::{FIRST_PAUSE, Pause, Replica, Replicas};
 use super::round::{self, Fetched, Followed, Key, Outcome, Position, RoundResult, Truncation};
-use super::session::{Ask, FetchSession};
-use super::{FETCH_VERSION, bulk_topics, silence};
+use super::session::FetchSession;
+use super::{FETCH_VERSION, lanes, request, silence};
 use crate::broker::Broker;
 use crate::diskless::follower::Downloader;
 use crate::errors::reason;
 use crate::partition::throttle::{Throttle, is_adding};
-use crate::partition::{Partition, Wakeups, sync_replicas};
+use crate::partition::{Partition, SyncErrors, Wakeups, sync_replicas};
 use crate::peer::{Peer, PeerError};
 use crate::spawn;
 
@@ -51,11 +49,6 @@ const LONG_PATIENCE: Duration = Duration::from_secs(1);
 const DISK_PATIENCE: Duration = Duration::from_millis(250);
 /// The maximum wait of a Fetch while a truncation or append job runs, so that the job's partitions return to the session soon.
 const JOB_POLL: Duration = Duration::from_millis(5);
-/// A partition with this many bytes in a response may have been limited by its fetch size.
-const BULK_BYTES: usize = 512 << 10;
-/// After a fetcher has appended this many bytes without waiting for their syncs, it waits once. So a catch-up builds no backlog, for
-/// which its topic's producers would be held back.
-const OVERLAP_BYTES: usize = 4 << 20;
 /// The maximum number of concurrent truncations in one fetcher.
 const TRUNCATIONS_MAX: usize = 4;
 
@@ -81,10 +74,7 @@ pub(super) struct Fetcher {
     /// The append jobs that a round has stopped waiting for, by log directory. Each directory has at most one.
     late_jobs: Vec<(DirId, AbortHandle)>,
     truncation_permits: Arc<Semaphore>,
-    /// The bytes that catching-up replicas have appended since the fetcher last waited for their syncs.
-    overlapped_bytes: usize,
-    /// The partitions of the next request whose syncs run concurrently with it.
-    overlapped: Vec<Arc<Partition>>,
+    overlap: Overlap,
     log_starts: LogStarts,
     /// When the fetcher last sent a request.
     requested_at: Duration,
@@ -141,8 +131,7 @@ impl Fetcher {
             jobs: JoinSet::new(),
             late_jobs: Vec::new(),
             truncation_permits: Arc::new(Semaphore::new(TRUNCATIONS_MAX)),
-            overlapped_bytes: 0,
-            overlapped: Vec::new(),
+            overlap: Overlap::default(),
             log_starts: LogStarts::default(),
             has_deferred: false,
             pause: Pause::default(),
@@ -169,6 +158,9 @@ impl Fetcher {
         if self.replicas.is_empty() {
             (self.peer, self.failing_since) = (None, None);
             self.broker.topics.view().miss(self.leader, false);
+            return self.rest(None).await;
+        }
+        if self.overlap.is_full() {
             return self.rest(None).await;
         }
         let now = self.broker.clock.monotonic();
@@ -215,6 +207,9 @@ impl Fetcher {
         while let Some(Ok(ended)) = self.jobs.try_join_next() {
             self.end_job(ended);
         }
+        for ended in self.overlap.take_ended() {
+            self.end_overlap(ended);
+        }
         let largest = self.broker.topics.view().largest_batch();
         let conditions = Conditions {
             sizes: (largest, self.broker.config().effective_replica_fetch_max_bytes(largest)),
@@ -237,7 +232,29 @@ impl Fetcher {
                 // here.
                 self.assigned.report_if_moved(key, &followed.partition);
             }
+            self.overlap.forget(&key);
             self.replicas.assign(key, followed);
+        }
+    }
+
+    fn end_overlap(&mut self, ended: overlap::Ended) {
+        for key in ended.partitions.into_keys() {
+            self.replicas.mark_stale(key);
+            if let Some(replica) = self.replicas.get(&key).filter(|_| ended.is_late) {
+                replica.has_slow_sync = true;
+                self.overlap.forget(&key);
+            }
+        }
+        self.fail_syncs(ended.errors);
+    }
+
+    fn fail_syncs(&mut self, errors: SyncErrors) {
+        for (key, error) in errors {
+            if let Some(replica) = self.replicas.get(&key) {
+                round::report_sync_error(&replica.followed, &error);
+            }
+            self.overlap.forget(&key);
+            self.back_off(key);
         }
     }
 
@@ -270,13 +287,6 @@ impl Fetcher {
                 session = Session::Outdated;
             }
         }
-        if !self.overlapped.is_empty() {
-            // Start these syncs without waiting. If one fails, the next awaited sync reports the failure.
-            sync_replicas(&std::mem::take(&mut self.overlapped), Duration::ZERO).await;
-        }
-        if self.overlapped_bytes >= OVERLAP_BYTES {
-            self.overlapped_bytes = 0;
-        }
         self.log_starts.start_if_due(now);
         session
     }
@@ -293,12 +303,7 @@ impl Fetcher {
             }
             session = Session::Outdated;
         };
-        for (key, error) in errors {
-            if let Some(replica) = self.replicas.get(&key) {
-                round::report_sync_error(&replica.followed, &error);
-            }
-            self.back_off(key);
-        }
+        self.fail_syncs(errors);
         let now = self.broker.clock.monotonic();
         for key in keys {
             if let Some(replica) = self.check(key, now) {
@@ -316,8 +321,8 @@ impl Fetcher {
             self.session.remove(&key);
             return None;
         };
-        let (followed, is_accepted, is_bulk) = (replica.followed.clone(), replica.is_accepted, replica.is_bulk);
-        let may_overlap = replica.is_catching_up && self.overlapped_bytes < OVERLAP_BYTES && !replica.has_slow_sync;
+        let followed = replica.followed.clone();
+        let is_accepted = replica.is_accepted;
         let is_throttled = is_throttled(&self.broker, &key, replica) && !replica.unthrottled.covers_last_response();
         if !followed.turn.has_come() || replica.recovery.must_wait(&self.broker, &followed.partition, now) {
             self.defer(key);
@@ -332,16 +337,16 @@ impl Fetcher {
             }
         }
         let of_brokers = self.conditions.sizes.0;
-        let least = if is_bulk { self.bulk_fetch_bytes(&key) } else { 0 };
+        let least = self.least_fetch_bytes();
         let max_bytes =
             |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers)).max(least);
         let params = match round::position(&followed, max_bytes) {
             Position::Synced(params) => params,
-            // Fetch without waiting for the sync, except for a mirror topic: a truncation on its leader can lower the high
-            // watermark within a leader epoch.
-            Position::Unsynced if may_overlap && self.broker.topics.image().mirrors.topic(key.0).is_none() => {
-                self.overlapped.push(followed.partition.clone());
-                round::params(&followed, &followed.partition.log(), max_bytes)
+            Position::Unsynced
+                if self.overlap.covers(&key)
+                    && let Some(params) = round::params_during_sync(&followed, max_bytes) =>
+            {
+                params
             }
             Position::Unsynced => return self.replicas.get(&key),
             Position::Unavailable => {
@@ -350,8 +355,8 @@ impl Fetcher {
             }
         };
         let log = followed.partition.log();
-        // Only a replica that fetches without waiting for its syncs can be ahead of the disk.
-        if log.is_held_back() && log.durable_offset() < log.log_end_offset() {
+        // With `write.caching=true`, nothing else bounds a replica's unsynced bytes.
+        if log.is_held_back() && log.durable_offset() < params.synced_offset {
             self.defer(key);
             return None;
         }
@@ -370,14 +375,12 @@ impl Fetcher {
         None
     }
 
-    /// A larger fetch size for a replica whose last response may have been limited by its fetch size; 0 to keep the usual size.
-    /// Producers wait for a replica in the ISR, so it may fill a whole response, which saves round trips and syncs. A replica
-    /// that is catching up keeps small fetches, which delay other partitions less.
-    fn bulk_fetch_bytes(&self, key: &Key) -> usize {
-        let (config, node) = (self.broker.config(), self.broker.node_id());
-        let may_grow =
-            config.replica_fetch_max_bytes.is_none() && self.broker.topics.image().is_in_sync(node, key.0, key.1);
-        if may_grow { config.replica_fetch_response_max_bytes.min(limits::PEER_RESPONSE_BYTES / 2) } else { 0 }
+    /// The fetch size that replaces a smaller default; otherwise 0. A partition that delays no light topic may fill a whole response,
+    /// which saves round trips and syncs. A replica that is catching up keeps small fetches, which delay the others less.
+    fn least_fetch_bytes(&self) -> usize {
+        let may_grow = matches!(self.assigned.traffic, Traffic::Lane(_) | Traffic::Diskless)
+            && self.broker.config().replica_fetch_max_bytes.is_none();
+        if may_grow { request::response_bytes(&self.broker) } else { 0 }
     }
 
     /// Leaves a partition out of this round, and checks it again soon.
@@ -399,11 +402,12 @@ impl Fetcher {
         limits.into_iter().flatten().fold(configured, Duration::min)
     }
 
-    /// Waits without a request, until the assignment changes or a job ends.
+    /// Waits without a request, until the assignment changes, or a job or an overlapped sync ends.
     async fn rest(&mut self, at_most: Option<Duration>) {
         tokio::select! {
             () = self.assigned.urgent_change() => {}
             Some(Ok(ended)) = self.jobs.join_next() => self.end_job(ended),
+            _ = self.overlap.next_end() => {}
             () = tokio::time::sleep(at_most.unwrap_or_default()), if at_most.is_some() => {}
         }
     }
@@ -446,7 +450,7 @@ impl Fetcher {
             return FetchOutcome::Failed(error);
         }
         let ask = self.session.next_request();
-        let mut request = self.request(ask, wait);
+        let mut request = request::fetch(&self.broker, ask, wait);
         if let Some(downloader) = &mut self.downloader
             && downloader.is_ready().await
         {
@@ -470,11 +474,14 @@ impl Fetcher {
                 std::future::pending::<()>().await;
             }
         };
+        let has_syncs = !self.overlap.is_empty();
+        let report_syncs = self.overlap.report_ends(&self.broker, peer, timeout);
         let answer = tokio::select! {
             biased;
             answer = peer.call(&request, FETCH_VERSION, timeout) => Some(answer),
             () = has_others => None,
             never = silence => match never {},
+            never = report_syncs, if has_syncs => match never {},
         };
         self.gave_up = answer.is_none();
         match answer {
@@ -500,40 +507,6 @@ impl Fetcher {
         }
     }
 
-    fn request(&self, ask: Ask<Key>, wait: Duration) -> FetchRequest {
-        let config = self.broker.config();
-        let bytes = |value: usize| i32::try_from(value).unwrap_or(i32::MAX);
-        // Request at most half of the largest accepted response, which may also hold one extra batch and the fields around the
-        // records.
-        let most = config.replica_fetch_response_max_bytes.min(limits::PEER_RESPONSE_BYTES / 2);
-        let mut topics: BTreeMap<Uuid, Vec<FetchPartition>> = BTreeMap::new();
-        for ((id, partition), params) in ask.partitions {
-            topics.entry(id).or_default().push(
-                FetchPartition::default()
-                    .with_partition(partition)
-                    .with_current_leader_epoch(params.current_leader_epoch)
-                    .with_fetch_offset(params.fetch_offset)
-                    .with_last_fetched_epoch(params.last_fetched_epoch)
-                    .with_log_start_offset(params.log_start_offset)
-                    .with_partition_max_bytes(params.max_bytes),
-            );
-        }
-        let mut forgotten: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
-        for (id, partition) in ask.forgotten {
-            forgotten.entry(id).or_default().push(partition);
-        }
-        let topic = |(id, partitions)| FetchTopic::default().with_topic_id(id).with_partitions(partitions);
-        let forget = |(id, partitions)| ForgottenTopic::default().with_topic_id(id).with_partitions(partitions);
-        silence::empty_request(&self.broker)
-            .with_max_wait_ms(bytes(wait.as_millis() as usize))
-            .with_min_bytes(bytes(config.replica_fetch_min_bytes))
-            .with_max_bytes(bytes(most))
-            .with_session_id(ask.session_id)
-            .with_session_epoch(ask.session_epoch)
-            .with_topics(topics.into_iter().map(topic).collect())
-            .with_forgotten_topics_data(forgotten.into_iter().map(forget).collect())
-    }
-
     async fn take(&mut self, response: FetchResponse) {
         if response.error_code != 0 {
             let (leader, code) = (self.leader, response.error_code);
@@ -553,36 +526,48 @@ impl Fetcher {
         silence::report(&self.broker, self.leader, false);
         self.session.answered(response.session_id);
         let (now, now_ms) = (self.broker.clock.monotonic(), self.broker.clock.now_ms());
-        self.report_bulk(&response);
+        let heavy = self.report_heavy(&response);
         let for_threads = self.take_inline(response, now, now_ms);
         if !for_threads.is_empty() {
             self.take_on_threads(for_threads, now_ms).await;
         }
+        self.start_overlap(heavy);
         self.progress.tell(now);
     }
 
-    /// Reports the topics that have much in this response. If they are about to leave this fetcher, it does not wait for their syncs.
-    fn report_bulk(&mut self, response: &FetchResponse) {
-        for topic in bulk_topics::in_response(response) {
-            self.assigned.report_bulk(topic);
+    /// Reports the heavy topics of a response, and returns those of their partitions that may be fetched during their syncs.
+    fn report_heavy(&mut self, response: &FetchResponse) -> overlap::Partitions {
+        let heavy = lanes::heavy_in(response);
+        for (topic, bytes) in &heavy {
             match self.assigned.traffic {
-                Traffic::InSync => {
-                    let parts =
-                        response.responses.iter().filter(|it| it.topic_id == topic).flat_map(|it| &it.partitions);
-                    for data in parts {
-                        self.replicas
-                            .get(&(topic, data.partition_index))
-                            .into_iter()
-                            .for_each(|it| it.has_slow_sync = true);
-                    }
-                }
+                Traffic::InSync | Traffic::Lane(_) => self.assigned.report_heavy(*topic, *bytes),
                 Traffic::CatchUp => {
                     let handle = self.assigned.dir_handle(self.broker.dir_handles());
                     handle.inspect(|handle| handle.bulk_io.note_background_work("a catch-up"));
                 }
-                Traffic::Bulk(_) | Traffic::Diskless => {}
+                Traffic::Diskless => {}
             }
         }
+        let mut partitions = overlap::Partitions::default();
+        if response.has_field(fields::READS_SYNCED_OFFSET) {
+            for topic in response.responses.iter().filter(|topic| heavy.contains_key(&topic.topic_id)) {
+                let with_records = topic.partitions.iter().filter(|data| round::record_bytes(data) > 0);
+                let keys = with_records.map(|data| (topic.topic_id, data.partition_index));
+                partitions.extend(keys.filter_map(|key| Some((key, self.replicas.get(&key)?.followed.clone()))));
+            }
+        }
+        partitions
+    }
+
+    /// Starts the syncs of these partitions, unless they need none, were reassigned, or their appends are late.
+    fn start_overlap(&mut self, mut partitions: overlap::Partitions) {
+        partitions.retain(|key, followed| {
+            let log = followed.partition.log();
+            followed.partition.on_disk_of(&log) < log.log_end_offset()
+                && !self.replicas.busy.contains(key)
+                && self.replicas.get(key).is_some_and(|replica| Arc::ptr_eq(&replica.followed, followed))
+        });
+        self.overlap.start(partitions, DISK_PATIENCE);
     }
 
     /// Handles the partitions that need not wait for the disk, and returns the others.
@@ -686,7 +671,6 @@ impl Fetcher {
         replica.is_catching_up = matches!(result, RoundResult::Fine { bytes: 1.., lag: 1.. });
         match result {
             RoundResult::Fine { bytes, lag } => {
-                self.overlapped_bytes += if replica.is_catching_up { bytes } else { 0 };
                 if !is_throttled(&self.broker, &key, replica) {
                     replica.unthrottled = NewRecords::default();
                 } else if is_adding(&self.broker.topics.image(), key.0, key.1, self.broker.node_id()) {
@@ -696,11 +680,11 @@ impl Fetcher {
                 }
                 replica.recovery.count(&self.broker, &followed.partition, (bytes, lag), now);
                 (replica.pause, replica.caught_up) = (Pause::default(), lag == 0);
-                (replica.is_accepted, replica.is_bulk) = (true, bytes >= BULK_BYTES);
+                replica.is_accepted = true;
                 self.progress.note(&followed.partition, lag, now);
                 if lag == 0 {
                     self.assigned.report_traffic(key, Traffic::InSync);
-                } else if bytes >= BULK_BYTES {
+                } else if replica.is_catching_up {
                     // The replica is not in sync, because an in-sync replica has every record below the high watermark.
                     self.assigned.report_traffic(key, Traffic::CatchUp);
                 }
@@ -732,6 +716,7 @@ impl Fetcher {
     /// Suspends the fetching of a partition, and truncates its log on another thread.
     fn start_truncation(&mut self, key: Key, followed: Arc<Followed>, truncation: Truncation) {
         self.replicas.busy.insert(key);
+        self.overlap.forget(&key);
         let (permits, view) = (self.truncation_permits.clone(), self.broker.topics.view().clone());
         let last_uncertain = losses::last_uncertain_election(&self.broker.topics.image(), key.0, key.1);
         self.jobs.spawn(spawn::job(async move {

@@ -2,7 +2,7 @@
 //!
 //! A round waits for the syncs of its partitions, so each log directory has its own fetchers.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::assigned::{Assigned, DirId, Move, Traffic, dir_of};
-use super::bulk_topics::BulkTopics;
 use super::fetcher::Fetcher;
+use super::lanes::Lanes;
 use super::round::{FetcherToken, Followed, Key, LastLoggedFailure};
 use crate::broker::Broker;
 use crate::partition::throttle::Throttle;
@@ -29,30 +29,22 @@ struct Fetchers {
     throttle: Arc<Throttle>,
     by_place: HashMap<FetcherId, Arc<Assigned>>,
     places: BTreeMap<Key, FetcherId>,
-    bulk: BulkTopics,
+    lanes: Lanes,
     /// The value of `num.replica.fetchers` that the current assignment uses.
     count: usize,
     tasks: JoinSet<()>,
     /// The channel on which fetchers report partitions that belong to another fetcher.
     report_move: mpsc::UnboundedSender<(Key, Move)>,
     moved: mpsc::UnboundedReceiver<(Key, Move)>,
-    /// The replicas that have caught up, and the monotonic time at which they return to their in-sync fetchers.
-    caught_up: HashSet<Key>,
-    return_at: Duration,
 }
 
-/// How often `num.replica.fetchers` is checked for a change, and bulk topics for having become quiet.
+/// How often `num.replica.fetchers` is checked for a change, and the topics in lanes for having become quiet.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
-
-/// Moving a partition interrupts both fetchers, so the replicas that catch up within this time return to their in-sync fetchers
-/// together. Until then, they share a fetcher with replicas that are still catching up, which delays their commits.
-const RETURN_DELAY: Duration = Duration::from_millis(50);
 
 /// Maintains the assignment until its task is dropped, which also stops all fetchers.
 pub(super) async fn run(broker: Arc<Broker>) {
     let mut fetchers = Fetchers::new(broker.clone());
     loop {
-        let until_return = fetchers.return_at.saturating_sub(broker.clock.monotonic());
         // A change of `num.replica.fetchers` produces no `RoleTask` that would wake this loop, so the setting is also polled.
         let tasks = tokio::select! {
             tasks = broker.topics.view().role_tasks() => tasks,
@@ -60,14 +52,14 @@ pub(super) async fn run(broker: Arc<Broker>) {
                 fetchers.note_move(key, cause);
                 Vec::new()
             }
-            () = tokio::time::sleep(until_return), if !fetchers.caught_up.is_empty() => {
-                fetchers.return_caught_up();
-                Vec::new()
-            }
             _ = broker.pause(LOOK_EVERY) => Vec::new(),
         };
         fetchers.spread(broker.config().num_replica_fetchers);
-        fetchers.bulk.take_quiet(broker.clock.monotonic()).into_iter().for_each(|topic| fetchers.relocate_topic(topic));
+        fetchers
+            .lanes
+            .take_quiet(broker.clock.monotonic())
+            .into_iter()
+            .for_each(|topic| fetchers.relocate_topic(topic));
         for (partition, task) in tasks {
             fetchers.assign(partition, task);
         }
@@ -80,14 +72,12 @@ impl Fetchers {
         Fetchers {
             report_move,
             moved,
-            caught_up: HashSet::new(),
-            return_at: Duration::ZERO,
             count: broker.config().num_replica_fetchers,
             broker,
             throttle: Arc::default(),
             by_place: HashMap::new(),
             places: BTreeMap::new(),
-            bulk: BulkTopics::default(),
+            lanes: Lanes::default(),
             tasks: JoinSet::new(),
         }
     }
@@ -115,11 +105,11 @@ impl Fetchers {
         }
     }
 
-    /// Chooses between `InSync` and `Bulk`. Any other class stays unchanged.
+    /// Chooses between `InSync` and `Lane`. Any other class stays unchanged.
     fn by_volume(&self, traffic: Traffic, partition: &Partition) -> Traffic {
         match traffic {
-            Traffic::InSync | Traffic::Bulk(_) => {
-                self.bulk.lane(partition.topic_id()).map_or(Traffic::InSync, Traffic::Bulk)
+            Traffic::InSync | Traffic::Lane(_) => {
+                self.lanes.of(partition.topic_id()).map_or(Traffic::InSync, Traffic::Lane)
             }
             other => other,
         }
@@ -131,27 +121,9 @@ impl Fetchers {
     }
 
     fn note_move(&mut self, key: Key, cause: Move) {
-        if cause == Move::Bulk {
-            if self.bulk.note(key.0, self.broker.clock.monotonic()) {
-                self.relocate_topic(key.0);
-            }
-            return;
-        }
-        if cause == Move::To(Traffic::CatchUp) {
-            self.caught_up.remove(&key);
-        }
-        if cause != Move::To(Traffic::InSync) {
-            return self.relocate(key, cause);
-        }
-        if self.caught_up.is_empty() {
-            self.return_at = self.broker.clock.monotonic() + RETURN_DELAY;
-        }
-        self.caught_up.insert(key);
-    }
-
-    fn return_caught_up(&mut self) {
-        for key in std::mem::take(&mut self.caught_up) {
-            self.relocate(key, Move::To(Traffic::InSync));
+        let Move::Heavy(bytes) = cause else { return self.relocate(key, cause) };
+        if self.lanes.note(key.0, bytes, self.broker.clock.monotonic()) {
+            self.relocate_topic(key.0);
         }
     }
 

@@ -41,8 +41,6 @@ pub(super) struct Replica {
     pub(super) has_slow_sync: bool,
     /// The leader has accepted a fetch since the partition was assigned.
     pub(super) is_accepted: bool,
-    /// The last response had so many bytes for this partition that the fetch size may have limited it.
-    pub(super) is_bulk: bool,
     /// The last response had records, and left the replica below the leader's high watermark.
     pub(super) is_catching_up: bool,
     pub(super) recovery: Recovery,
@@ -93,7 +91,6 @@ impl Replicas {
                     caught_up,
                     has_slow_sync: false,
                     is_accepted: false,
-                    is_bulk: false,
                     is_catching_up: false,
                     recovery: Recovery::default(),
                     unthrottled: NewRecords::default(),

@@ -127,13 +127,13 @@ impl Truncation {
 pub(super) enum Position {
     /// All records below the fetch offset are on disk, so the partition can be fetched with these parameters.
     Synced(Params),
-    /// The log must be synced before the next fetch.
+    /// The log has unsynced records.
     Unsynced,
     /// The log directory is offline, hangs or is closing, or the log is corrupt.
     Unavailable,
 }
 
-/// The fetch parameters for a partition. A request may acknowledge every record below its offset, so those must be synced.
+/// The fetch parameters for a partition. They acknowledge every record below the fetch offset, so those must be synced.
 /// `max_bytes` maps the largest batch that the topic accepts to the fetch size.
 pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Position {
     let (partition, log) = (&followed.partition, followed.partition.log());
@@ -144,14 +144,19 @@ pub(super) fn position(followed: &Followed, max_bytes: impl Fn(usize) -> usize) 
     if partition.on_disk_of(&log) < log.log_end_offset() {
         return if has_disk(partition) { Position::Unsynced } else { Position::Unavailable };
     }
-    Position::Synced(params(followed, &log, max_bytes))
+    let max_bytes = max_bytes(partition.with_config(|config| config.max_message_bytes));
+    Position::Synced(partition.read_locked(|| ask(&log, followed.epoch, max_bytes)))
 }
 
-/// The request for the records after the end of the partition's `log`, whether or not that is synced.
-pub(super) fn params(followed: &Followed, log: &Log, max_bytes: impl Fn(usize) -> usize) -> Params {
+/// The fetch parameters for a partition that may have unsynced records, for a leader that reads the synced offset. `None` if the
+/// leader epoch has changed, because another fetcher may then be replacing the records.
+pub(super) fn params_during_sync(followed: &Followed, max_bytes: impl Fn(usize) -> usize) -> Option<Params> {
     let Followed { partition, epoch, .. } = followed;
+    let log = partition.log();
     let max_bytes = max_bytes(partition.with_config(|config| config.max_message_bytes));
-    partition.read_locked(|| ask(log, *epoch, i32::try_from(max_bytes).unwrap_or(i32::MAX)))
+    let params = partition.read_locked(|| ask(&log, *epoch, max_bytes));
+    let synced_offset = partition.on_disk_of(&log).min(params.fetch_offset);
+    partition.follows_in(*epoch).then_some(Params { synced_offset, ..params })
 }
 
 /// Logs a failed sync, once for each cause.
@@ -162,12 +167,14 @@ pub(super) fn report_sync_error(followed: &Followed, error: &StorageError) {
     }
 }
 
-fn ask(log: &Log, epoch: i32, max_bytes: i32) -> Params {
+/// The parameters if the whole log is synced.
+fn ask(log: &Log, epoch: i32, max_bytes: usize) -> Params {
     let (start, end) = (log.log_start_offset(), log.log_end_offset());
     Params {
         fetch_offset: end,
+        synced_offset: end,
         log_start_offset: log.durable_log_start(),
-        max_bytes,
+        max_bytes: i32::try_from(max_bytes).unwrap_or(i32::MAX),
         current_leader_epoch: epoch,
         // The epoch of the last record. An empty log has none, and cannot diverge.
         last_fetched_epoch: if start == end { -1 } else { log.latest_epoch().unwrap_or(-1) },

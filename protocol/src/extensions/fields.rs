@@ -12,6 +12,7 @@ use crate::messages::alter_partition_request::PartitionData as AlteredPartition;
 use crate::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use crate::messages::describe_clients_response::ClientConnection;
 use crate::messages::describe_log_dirs_response::{DescribeLogDirsPartition, DescribeLogDirsResult};
+use crate::messages::fetch_request::FetchPartition;
 use crate::messages::fetch_response::PartitionData as FetchedPartition;
 use crate::messages::list_groups_response::ListedGroup;
 use crate::messages::list_offsets_request::ListOffsetsPartition;
@@ -106,6 +107,13 @@ tagged_fields! {
     FetchRequest in Fetch Request {
         POINTER_FORMAT: u16 = FIRST + 5, "The follower accepts `POINTERS` of this format.";
         IS_DEGRADED: () = FIRST + 6, "The follower's log directory is degraded, so it joins only an ISR that is too small.";
+        IS_SYNC_REPORT: () = FIRST + 7, "The request fetches nothing. It raises the synced offsets of the follower's last fetch.";
+    }
+    FetchPartition in Fetch Request.topics.partitions {
+        SYNCED_OFFSET: i64 = FIRST, "The follower has synced only the records below this offset, and not all below the fetch offset.";
+    }
+    FetchResponse in Fetch Response {
+        READS_SYNCED_OFFSET: () = FIRST, "With many records for a follower: it may fetch during their sync, and send `SYNCED_OFFSET`.";
     }
     // Only to followers. One of an earlier release ignores `START_OVER`, and appends the records.
     FetchedPartition in Fetch Response.responses.partitions {

@@ -140,10 +140,12 @@ proptest! {
         (throttle_time_ms, error_code, session_id) in any::<(i32, i16, i32)>(),
         topics in vec(("[a-z.é]{0,140}", any::<u128>(), vec(partitions(), 0..4)), 0..4),
         has_node in any::<bool>(),
+        reads_synced_offset in any::<bool>(),
     ) {
         let mut expected = FetchResponse::default().with_throttle_time_ms(throttle_time_ms).with_error_code(error_code);
         expected.session_id = if version >= SESSIONS_SINCE { session_id } else { 0 };
-        let mut writer = ResponseWriter::new(version, ResponseHead { throttle_time_ms, error_code, session_id }, topics.len(), 0);
+        let head = ResponseHead { throttle_time_ms, error_code, session_id, reads_synced_offset };
+        let mut writer = ResponseWriter::new(version, head, topics.len(), 0);
         for (topic, id, partitions) in topics {
             let (id, data) = (Uuid::from_u128(id), partitions.iter().map(|(head, body)| for_codec(version, head, body)));
             let named = FetchableTopicResponse::default().with_topic(name(&topic)).with_topic_id(id);
@@ -162,6 +164,8 @@ proptest! {
         let nodes = Vec::from_iter(has_node.then(|| Node { id: 1, host: host.clone(), port: 2, rack: None }));
         if has_node && version >= LEADER_HINTS_SINCE {
             expected.node_endpoints.push(NodeEndpoint::default().with_node_id(BrokerId(1)).with_host(host).with_port(2));
+        } else if reads_synced_offset && version >= FLEXIBLE_SINCE {
+            expected = expected.with_field(fields::READS_SYNCED_OFFSET, ());
         }
         let mut bytes = BytesMut::new();
         expected.encode(&mut bytes, version).unwrap();
@@ -178,4 +182,12 @@ fn large_records_are_not_copied() {
     writer.topic("", Uuid::nil(), 1);
     writer.partition(&head, PartitionBody { records: records.clone(), ..Default::default() });
     assert_eq!(writer.finish(&[]).0[1].as_ptr(), records.as_ptr());
+}
+
+#[test]
+fn synced_offset_is_never_above_the_fetch_offset_and_a_malformed_one_proves_nothing() {
+    let fetch = FetchPartition::default().with_fetch_offset(10);
+    let reported = |offset: i64| synced_offset(&fetch.clone().with_field(fields::SYNCED_OFFSET, offset));
+    assert_eq!([synced_offset(&fetch), reported(4), reported(11), reported(-5)], [10, 4, 10, 0]);
+    assert_eq!(synced_offset(&fetch.with_unknown_tagged_field(fields::SYNCED_OFFSET.tag, Bytes::new())), 0);
 }

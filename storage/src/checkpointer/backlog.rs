@@ -1,7 +1,8 @@
 //! Which topics must stop appending until the disk has caught up. Pure.
 //!
-//! The *backlog* is what was appended to files and not written back; buffered appends are bounded by the journal. Up to a limit, a burst
-//! goes to memory. Above it, the topics with at least half of the largest backlog are *held back*. Each piece that the disk takes lets
+//! The *backlog* is what was appended to files and not written back. It leaves out buffered appends, which the journal bounds, and those
+//! that a follower is about to sync. Up to a limit, a burst goes to memory.
+//! Above that limit, the topics with at least half of the largest backlog are *held back*. Each piece that the disk takes lets
 //! them append as much again, so a sustained writer runs evenly at the disk's speed, and the others never wait.
 //!
 //! Linux writes all dirty pages of a file at once when the file has been dirty for 30 s, and no pacing applies to that. So once a burst
@@ -15,7 +16,7 @@ const SUSTAINED_SHARE: u64 = 8;
 const SUSTAINED_LEAST: u64 = 32 << 20;
 /// Smaller flushes are slower, so a low limit would keep itself exceeded.
 const SUSTAINED_PER_LOG: u64 = 1 << 20;
-/// The limit falls by one byte for this many that are written back. Most of those can be a follower's, which frees nothing for producers.
+/// The limit falls by one byte for this many that are written back. Most of those can be a follower's with `write.caching=true`.
 const WRITTEN_PER_LOWERED: u64 = 8;
 /// The limit stays low for this many periods of 2 s after it was last exceeded.
 const SUSTAINED_PERIODS: u32 = 5;

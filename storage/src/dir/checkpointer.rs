@@ -107,7 +107,7 @@ impl LogDir {
             // The disk would idle during a sync, which writes almost nothing.
             std::thread::scope(|scope| {
                 let sync = unsynced.take().map(|previous| scope.spawn(|| self.sync_due(progress, previous)));
-                let written = WrittenGroup::write_back(&shared.disk, logs, work);
+                let written = WrittenGroup::write_back(&shared.disk, logs, work, || ());
                 *unsynced = Some(DueGroup { written, snapshots, bytes: group.bytes });
                 sync.map_or(Ok(()), |sync| sync.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
             })?;

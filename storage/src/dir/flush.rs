@@ -14,6 +14,8 @@ use crate::log::{EpochFile, FlushJob, Log, Scope, WrittenBack};
 
 /// The number of file syncs that run concurrently.
 pub(super) const SYNCS_AT_ONCE: usize = 8;
+/// The most threads of [`WrittenGroup::sync_concurrently`].
+const CONCURRENT_LOGS: usize = 16;
 /// Above this many dirty logs, syncing the file system is cheaper than syncing their files.
 pub(super) const SYNC_TOGETHER_MIN: usize = 16;
 
@@ -33,7 +35,7 @@ pub(super) fn unless_gone(flushed: Result<i64, StorageError>) -> Result<(), Stor
 }
 
 pub(super) fn flush_in_groups(disk: &Disk, logs: &[Arc<Log>], work: Work) -> Flushed {
-    in_batches(logs, GROUP_LOGS, |group| WrittenGroup::write_back(disk, group.to_vec(), work).sync_all(disk))
+    in_batches(logs, GROUP_LOGS, |group| WrittenGroup::write_back(disk, group.to_vec(), work, || ()).sync_all(disk))
 }
 
 fn in_batches(logs: &[Arc<Log>], size: usize, flush: impl Fn(&[Arc<Log>]) -> Flushed) -> Flushed {
@@ -48,7 +50,8 @@ pub struct WrittenGroup {
 }
 
 impl WrittenGroup {
-    pub(super) fn write_back(disk: &Disk, logs: Vec<Arc<Log>>, work: Work) -> WrittenGroup {
+    /// `on_started` is called once the last piece is in flight.
+    pub(super) fn write_back(disk: &Disk, logs: Vec<Arc<Log>>, work: Work, on_started: impl FnOnce()) -> WrittenGroup {
         let mut writeback = Writeback::new(disk, work);
         let mut written = Vec::from_iter(logs.iter().map(|log| log.write_back(&mut writeback)));
         for (log, written) in logs.iter().zip(&mut written) {
@@ -57,6 +60,7 @@ impl WrittenGroup {
                 *written = log.write_back(&mut writeback);
             }
         }
+        on_started();
         WrittenGroup { logs, written }
     }
 
@@ -66,11 +70,15 @@ impl WrittenGroup {
 
     /// Syncs at least all records that were appended before the writeback.
     pub(super) fn sync_all(&self, disk: &Disk) -> Flushed {
-        // The flush meets the errors of the writeback again.
-        match self.scopes(disk, Scope::All)[..] {
-            [(at, log, scope)] => vec![(at, log.flush_scope(scope))],
-            ref logs => sync_group(logs),
-        }
+        sync_logs(&self.scopes(disk, Scope::All))
+    }
+
+    /// The same with a thread for each of a few logs, whose next writeback may have begun. That changes their inodes again, so syncs
+    /// in sequence would each wait for another commit of the file system.
+    pub(super) fn sync_concurrently(&self, disk: &Disk) -> Flushed {
+        let logs = self.scopes(disk, Scope::All);
+        let share = logs.len().div_ceil(CONCURRENT_LOGS).max(1);
+        in_parallel(CONCURRENT_LOGS, logs.len(), share, |range| sync_logs(&logs[range])).into_iter().flatten().collect()
     }
 
     /// The same in the background, without the records that were buffered meanwhile.
@@ -89,6 +97,14 @@ impl WrittenGroup {
         let is_much = disk.pacer().is_some_and(|pacer| appended > pacer.window() / 4);
         let scope = |at: usize| self.written[at].as_ref().ok().filter(|_| is_much).map_or(wider, Scope::Until);
         self.logs.iter().enumerate().map(|(at, log)| (at, &**log, scope(at))).collect()
+    }
+}
+
+/// The flush meets the errors of the writeback again.
+fn sync_logs(logs: &[Scoped<'_>]) -> Flushed {
+    match *logs {
+        [(at, log, scope)] => vec![(at, log.flush_scope(scope))],
+        _ => sync_group(logs),
     }
 }
 

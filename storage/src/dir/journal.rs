@@ -104,13 +104,14 @@ impl LogDir {
     }
 
     /// The first step of [`LogDir::flush_in_groups`] for one group of at most 64 logs, which waits for its turns at the device.
-    pub fn write_back(&self, logs: Vec<Arc<Log>>) -> WrittenGroup {
-        WrittenGroup::write_back(&self.shared.disk, logs, Work::Flush)
+    /// It calls `on_started` once its last piece is in flight.
+    pub fn write_back(&self, logs: Vec<Arc<Log>>, on_started: impl FnOnce()) -> WrittenGroup {
+        WrittenGroup::write_back(&self.shared.disk, logs, Work::Flush, on_started)
     }
 
     /// The second step, which waits only for the disk. It may leave out the records that were appended since the first step began.
     pub fn flush_written(&self, group: &WrittenGroup) -> Vec<(usize, Result<i64, StorageError>)> {
-        group.sync_all(&self.shared.disk)
+        group.sync_concurrently(&self.shared.disk)
     }
 
     /// The number of the journal's syncs so far.

@@ -95,9 +95,9 @@ impl DataFile {
     ) -> Result<(), StorageError> {
         let len: usize = parts.iter().map(|part| part.len()).sum();
         self.note_write(position..position + len as u64);
-        // The kernel caches a write in folios of up to its size, and writes back whole folios. They must fit the window.
+        // The kernel caches a write in folios of up to its size, and writes back whole folios. They must fit a piece.
         let pacer = disk.pacer().filter(|_| len > UNDIVIDED_WRITE);
-        let most = pacer.map(|pacer| 1 << pacer.window().ilog2()).filter(|most| *most < len as u64);
+        let most = pacer.map(|pacer| pacer.unit()).filter(|most| *most < len as u64);
         disk.change(Operation::Write, &self.path, || match most {
             None => write_all(&*self.system, &self.file, &self.path, parts, position),
             Some(most) => self.write_divided(parts, position, most),

@@ -37,6 +37,11 @@ pub trait Pacer: Send + Sync {
     /// The bytes that may be in flight on the device: at least 128 KiB.
     fn window(&self) -> u64;
 
+    /// The smallest piece: a power of two, and at least 64 KiB.
+    fn unit(&self) -> u64 {
+        64 << 10
+    }
+
     /// The unflushed bytes above which writers are [held back](crate::Log::is_held_back).
     fn burst_bytes(&self) -> u64;
 
@@ -49,7 +54,7 @@ pub trait Permit {
     /// Whether [`Permit::wait`] would return at once.
     fn is_admitted(&self) -> bool;
 
-    /// Waits until the piece is admitted, and returns its size: the requested bytes, or fewer but at least 64 KiB.
+    /// Waits until the piece is admitted, and returns its size: the requested bytes, or fewer but at least a [unit](Pacer::unit).
     fn wait(&self) -> u64;
 
     /// Notes that the piece has transferred nothing, because another thread had done its work.

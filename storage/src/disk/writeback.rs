@@ -11,9 +11,6 @@ use std::sync::Arc;
 use super::pacing::{Permit, Work, await_permit};
 use super::{DataFile, Disk, Operation};
 
-/// A piece ends at a multiple of this, so that few folios belong to two pieces.
-const ALIGNMENT: u64 = 64 << 10;
-
 struct Piece {
     path: Arc<Path>,
     range: Range<u64>,
@@ -45,8 +42,9 @@ impl<'a> Writeback<'a> {
             let permit = self.admit(topic, left);
             // Another thread may have written some of it meanwhile.
             let start = file.unwritten().start.min(end);
-            let until = permit.as_ref().map_or(end, |permit| start + permit.wait());
-            let range = start..if until >= end { end } else { (until - until % ALIGNMENT).max(start + 1) };
+            let size = permit.as_ref().map_or(left, |permit| permit.wait());
+            // A piece ends at a multiple of its size, so that no folio belongs to two.
+            let range = start..if start + size >= end { end } else { start + size - start % size };
             if range.is_empty() {
                 permit.inspect(|permit| permit.mark_unused());
             } else {

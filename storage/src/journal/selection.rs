@@ -1,14 +1,10 @@
 //! Decides which of the waiting tails go into the next sync of the journal. No IO.
 //!
-//! A commit waits for the frame in flight and for its own, so both must be small. A topic with little to sync is *light*, and all its
-//! tails go now. The other topics share a budget, and the rest of their tails wait for the next sync.
-
-use std::collections::HashMap;
+//! A commit waits for the frame in flight and for its own, so both must be small. All tails of a *light* topic go now. The
+//! [heavy](crate::heavy) topics share a budget, and the rest of their tails wait for the next sync.
 
 use super::policy::{TailSize, is_worth_journaling};
-
-/// The most bytes that a light topic has waiting.
-const LIGHT_BYTES: u64 = 128 << 10;
+use crate::heavy::{HEAVY_BYTES, heavy_topics};
 
 /// A log that waits for a sync.
 pub(crate) struct Candidate<'a> {
@@ -29,18 +25,14 @@ pub(crate) enum Choice {
     Flush,
 }
 
-/// One choice for each candidate. The topics that are not light get `budget` bytes together, but each at least one tail.
+/// One choice for each candidate. The heavy topics get `budget` bytes together, but each at least one tail.
 pub(crate) fn select(candidates: &[Candidate<'_>], is_busy: bool, budget: u64) -> Vec<Choice> {
-    let weight = |it: &Candidate<'_>| if it.was_postponed { LIGHT_BYTES + 1 } else { it.size.len().into() };
-    let mut heavy: HashMap<&str, u64> = HashMap::new();
-    if candidates.iter().map(weight).sum::<u64>() > LIGHT_BYTES {
-        candidates.iter().for_each(|it| *heavy.entry(it.topic).or_default() += weight(it));
-        heavy.retain(|_, bytes| *bytes > LIGHT_BYTES);
-        let share = budget / heavy.len().max(1) as u64;
-        heavy.values_mut().for_each(|left| *left = share.max(1));
-    }
+    let weight = |it: &Candidate<'_>| if it.was_postponed { HEAVY_BYTES + 1 } else { it.size.len().into() };
+    let mut heavy = heavy_topics(candidates.iter().map(|it| (it.topic, weight(it))));
+    let share = budget / heavy.len().max(1) as u64;
+    heavy.values_mut().for_each(|left| *left = share.max(1));
     // A few light tails are worth writing twice even on a busy disk, where a flush waits in the queue three times.
-    let mut spare = LIGHT_BYTES;
+    let mut spare = HEAVY_BYTES;
     let choose = |it: &Candidate<'_>| match (heavy.get_mut(it.topic), is_worth_journaling(it.size, is_busy)) {
         (None, true) => Choice::Light,
         (None, false) if u64::from(it.size.usual()) <= spare => {

@@ -375,6 +375,10 @@ impl Log {
         self.offsets.publish_end(writer.end.offset);
         self.request_next(writer, config);
         self.count_for_writeback(writer, bytes, is_buffered);
+        // A follower limits the bytes that it is about to sync itself. In the backlog, they would stop this broker's producers.
+        if !is_buffered && !(buffering == Buffering::Deferred && batches[0].origin == Origin::Leader) {
+            self.add_to_backlog(writer, bytes);
+        }
         writer.scratch.clear();
         Ok(())
     }

@@ -156,12 +156,14 @@ impl Log {
         if writer.unreported_bytes >= if is_buffered { SNAPSHOT_INTERVAL as u32 } else { REPORTED_BYTES } {
             self.report_for_writeback(writer);
         }
-        if !is_buffered {
-            let before = self.backlog.load(Ordering::Relaxed);
-            self.backlog.store(before + u64::from(bytes), Ordering::Relaxed);
-            if let added @ 1.. = reported(before + u64::from(bytes)) - reported(before) {
-                self.shared.upgrade().inspect(|shared| shared.add_backlog(self, added));
-            }
+    }
+
+    #[inline]
+    pub(super) fn add_to_backlog(&self, _locked: &Writer, bytes: u32) {
+        let before = self.backlog.load(Ordering::Relaxed);
+        self.backlog.store(before + u64::from(bytes), Ordering::Relaxed);
+        if let added @ 1.. = reported(before + u64::from(bytes)) - reported(before) {
+            self.shared.upgrade().inspect(|shared| shared.add_backlog(self, added));
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jackdaw_test_support::batch::Batch;
 use jackdaw_test_support::messages::ApiVersionsRequest;
 use jackdaw_test_support::scrape::{LISTENER, Scrape};
 use jackdaw_test_support::{Client, Cluster, ClusterOptions, requests};
@@ -35,6 +36,24 @@ fn below_the_minimum_of_replicas_in_sync_nothing_is_acknowledged_until_they_are_
     let found: Vec<String> =
         texts(&cluster.read_all("careful", 0)).into_iter().filter(|text| text != "record 900").collect();
     assert_eq!(found, expected(20));
+}
+
+#[test]
+fn large_records_are_acknowledged_without_waiting_for_the_end_of_a_long_poll() {
+    let cluster = ClusterOptions::nodes(3)
+        .set("replica.fetch.wait.max.ms", 600_000)
+        .set("replica.lag.time.max.ms", 1_200_000)
+        .set("replica.stall.time.max.ms", 1_200_000)
+        .start();
+    cluster.create_topic("large", 1, 3, &[]);
+    cluster.produce("large", 0, &numbered(0, 1));
+    let mut leader = cluster.client(cluster.leader("large", 0));
+    // The topic moves to a stream of its own meanwhile.
+    for _ in 0..20 {
+        let batch = Batch::of([vec![b'x'; 900_000]]);
+        assert_eq!(requests::produce_bytes(&mut leader, "large", 0, batch.bytes()).error_code, 0);
+    }
+    assert_eq!(cluster.read_all("large", 0).len(), 21);
 }
 
 #[test]

@@ -147,7 +147,7 @@ fn wait_for_a_writeback_leaves_its_error_for_the_sync_too() {
 /// Appends ten batches, writes them back, and appends more than the sync after that may write.
 fn outrun_writeback(dir: &LogDir, log: &Arc<Log>) -> WrittenGroup {
     (0..10).for_each(|_| append(log));
-    let written = dir.write_back(vec![log.clone()]);
+    let written = dir.write_back(vec![log.clone()], || ());
     (0..100).for_each(|_| append(log));
     written
 }

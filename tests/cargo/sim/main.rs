@@ -100,6 +100,22 @@ fn nothing_acknowledged_is_lost_when_removed_replicas_stay_eligible() {
 }
 
 #[test]
+fn nothing_acknowledged_is_lost_when_followers_fetch_during_their_syncs() {
+    let seeds = std::env::var("SIM_SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(SEEDS);
+    for seed in jackdaw_test_seeds::seeds(seeds.div_ceil(4)) {
+        let mut world = World::new(seed, Mistake::None);
+        world.loses_logs = seed % 3 == 0;
+        world.overlap_syncs();
+        world.run().unwrap_or_else(|broken| panic!("seed {seed} with overlapped syncs: {broken}"));
+    }
+}
+
+#[test]
+fn a_leader_that_ignores_the_synced_offset_is_found() {
+    is_found(Mistake::IgnoresSyncedOffset);
+}
+
+#[test]
 fn a_leader_that_does_not_confirm_a_smaller_isr_is_found() {
     is_found(Mistake::SkipsConfirmation);
 }

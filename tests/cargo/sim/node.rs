@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use jackdaw_broker::partition::follower::{self, EndOfLog, NextStep, Refusal};
-use jackdaw_broker::partition::leader::{Answer, Leader, Proposal, Surroundings};
+use jackdaw_broker::partition::leader::{Answer, Leader, Position, Proposal, Surroundings};
 use jackdaw_broker_core::controller::registration::suspects::is_counted_on;
 use jackdaw_broker_core::controller::registration::{Extras, Heartbeat, RegistrationRequest};
 use jackdaw_broker_core::metadata::catalog::Catalog;
@@ -36,6 +36,8 @@ pub(crate) struct Ask {
     pub(crate) partition: usize,
     pub(crate) leader_epoch: i32,
     pub(crate) offset: i64,
+    pub(crate) synced_offset: i64,
+    pub(crate) is_sync_report: bool,
     pub(crate) last_epoch: i32,
     pub(crate) log_start: i64,
     pub(crate) number: u64,
@@ -110,6 +112,8 @@ pub(crate) struct Node {
     pub(crate) withheld: Vec<bool>,
     /// `min.insync.replicas` in its file.
     pub(crate) min_isr: i32,
+    /// It fetches during its syncs.
+    pub(crate) overlaps: bool,
     pub(crate) truncations: usize,
     numbers: u64,
 }
@@ -138,6 +142,7 @@ impl Node {
             missing: vec![false; PARTITIONS],
             withheld: vec![false; PARTITIONS],
             min_isr: DEFAULTS.min_insync_replicas,
+            overlaps: false,
             truncations: 0,
             numbers: 0,
         }
@@ -416,8 +421,14 @@ impl Node {
         if ask.offset > log.end() || ask.offset < log.start() {
             return Some(tell(Some(Refusal::OutOfRange), None, vec![]));
         }
+        let synced_offset = if mistake == Mistake::IgnoresSyncedOffset { ask.offset } else { ask.synced_offset };
+        let position = Position { fetch_offset: ask.offset, synced_offset, log_start: ask.log_start };
+        if ask.is_sync_report {
+            machine.synced(ask.from, ask.broker_epoch, position);
+            return None;
+        }
         machine.inherit_deletions(ask.from, ask.broker_epoch, log.start());
-        machine.fetched(ask.from, ask.broker_epoch, ask.offset, ask.log_start, log.end(), now).ok()?;
+        machine.fetched(ask.from, ask.broker_epoch, position, log.end(), now).ok()?;
         let from = ask.offset as usize;
         let entries = log.entries[from..].iter().copied().take(AT_ONCE).collect();
         Some(tell(None, None, entries))
@@ -425,8 +436,8 @@ impl Node {
 
     /// What to ask of which leader, where nothing is asked and nothing waits for the disk.
     pub(crate) fn ask(&mut self, partition: usize, now: Duration) -> Option<(i32, Ask)> {
-        let broker_epoch = self.epoch()?;
-        let Role::Follows { leader, epoch, asked, idle, waits, .. } = &mut self.roles[partition] else { return None };
+        self.epoch()?;
+        let Role::Follows { leader, asked, idle, waits, .. } = &mut self.roles[partition] else { return None };
         let lost = asked.is_some_and(|(_, at)| now - at > Duration::from_millis(400));
         if *leader == PartitionImage::NO_LEADER || !(*idle || lost) {
             return None;
@@ -435,10 +446,27 @@ impl Node {
         *asked = Some((self.numbers, now));
         waits.get_or_insert(now);
         *idle = false;
-        let (from, leader_epoch, number) = (self.id, *epoch, self.numbers);
-        let (offset, log_start) = (self.logs[partition].end(), self.logs[partition].start());
-        let last_epoch = self.logs[partition].last_epoch();
-        Some((*leader, Ask { from, broker_epoch, partition, leader_epoch, offset, last_epoch, log_start, number }))
+        self.request(partition, false)
+    }
+
+    /// The leader, and the fetch in flight or a sync report about it.
+    pub(crate) fn request(&self, partition: usize, is_sync_report: bool) -> Option<(i32, Ask)> {
+        let Role::Follows { leader, epoch, asked: Some((number, _)), .. } = self.roles[partition] else { return None };
+        let log = &self.logs[partition];
+        let ask = Ask {
+            from: self.id,
+            broker_epoch: self.epoch()?,
+            partition,
+            leader_epoch: epoch,
+            offset: log.end(),
+            synced_offset: if self.overlaps { log.synced as i64 } else { log.end() },
+            is_sync_report,
+            last_epoch: log.last_epoch(),
+            log_start: log.start(),
+            // The response to a report has no partitions.
+            number: if is_sync_report { 0 } else { number },
+        };
+        Some((leader, ask))
     }
 
     /// The leader's answer; whether there is something to sync before the next question.
@@ -459,7 +487,7 @@ impl Node {
                 promises.appended(partition, self.id, log, told.entries.len())?;
                 let follower::Answer { high_watermark, log_start, .. } = told.answer;
                 *said = Some(Said { high_watermark, log_start, kept: told.kept });
-                *idle = told.entries.is_empty();
+                *idle = self.overlaps || told.entries.is_empty();
                 if *idle {
                     self.follow(partition, promises)?;
                 }

@@ -62,6 +62,8 @@ pub(crate) enum Mistake {
     HidesLostLog,
     /// A leader commits with a smaller ISR that it has not confirmed.
     SkipsConfirmation,
+    /// Followers fetch during their syncs from a leader that takes the fetch offset for the acknowledgement.
+    IgnoresSyncedOffset,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -194,7 +196,15 @@ impl World {
         if mistake == Mistake::SkipsConfirmation {
             world.require_confirmations();
         }
+        if mistake == Mistake::IgnoresSyncedOffset {
+            world.overlap_syncs();
+        }
         world
+    }
+
+    /// Lets the followers fetch during their syncs. It is an option, so that the kept seeds keep their histories.
+    pub(crate) fn overlap_syncs(&mut self) {
+        self.nodes.iter_mut().for_each(|node| node.overlaps = true);
     }
 
     /// Trouble, then peace; the broken promise is the error.
@@ -374,7 +384,14 @@ impl World {
         if log.cuts == cuts {
             log.synced = log.synced.max(upto);
         }
-        if let Role::Follows { idle, .. } = &mut node.roles[partition] {
+        if node.overlaps
+            && let Some((leader, report)) = node.request(partition, true)
+        {
+            let from = node.id;
+            self.send(from, leader, Message::Ask(report));
+        } else if let log = &node.logs[partition]
+            && let Role::Follows { idle, .. } = &mut node.roles[partition]
+        {
             *idle = log.synced == log.entries.len();
             match *idle {
                 true => node.follow(partition, &mut self.promises)?,

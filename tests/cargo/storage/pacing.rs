@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jackdaw_protocol::records::{Batch, BatchBuilder, Codec};
-use jackdaw_storage::{CleanerMemory, CompactionHooks, FileSystem, Log, LogConfig, LogDir, Pace, Work};
+use jackdaw_storage::{Buffering, CleanerMemory, CompactionHooks, FileSystem, Log, LogConfig, LogDir, Pace, Work};
 use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -178,7 +178,7 @@ fn sync_leaves_out_what_a_fast_writer_has_appended_during_the_writeback_and_incl
         let log = create(&dir, &config);
         fill(&log, 2 * MIB);
         *device.writer.lock() = Some((log.clone(), appended / VALUE_BYTES));
-        let written = dir.write_back(vec![log.clone()]);
+        let written = dir.write_back(vec![log.clone()], || ());
         append(&log, &batch(&["small"])).unwrap();
         let expected = 2 * MIB / VALUE_BYTES + u64::from(appended == 0);
         assert_eq!(dir.flush_written(&written).remove(0).1.unwrap() as u64, expected);
@@ -203,7 +203,7 @@ fn sync_covers_the_right_records_whatever_has_happened_since_the_writeback() {
         dir.set_pacer(Arc::new(SmallPacer::default()));
         let log = create(&dir, &config);
         fill(&log, MIB);
-        let written = dir.write_back(vec![log.clone()]);
+        let written = dir.write_back(vec![log.clone()], || ());
         fill(&log, MIB / 2);
         change(&log);
         fill(&log, MIB / 4);
@@ -219,12 +219,12 @@ fn writer_that_is_held_back_continues_with_the_writeback_and_not_only_after_the_
     let (_, dir) = Device::open(temp.path(), &segments_of(MIB));
     let log = log_of(&dir, TOPIC, 0, BURST_BYTES + MIB);
     assert!(log.is_held_back());
-    let _written = dir.write_back(vec![log.clone()]);
+    let _written = dir.write_back(vec![log.clone()], || ());
     assert_eq!((log.is_held_back(), log.flushed_offset()), (false, 0));
 }
 
 #[test]
-fn large_append_is_written_in_parts_that_fit_the_window() {
+fn large_append_is_written_in_parts_that_fit_a_piece() {
     let (temp, config) = (fast_temp(), LogConfig::default());
     let (device, dir) = Device::open(temp.path(), &config);
     let log = create(&dir, &config);
@@ -232,7 +232,7 @@ fn large_append_is_written_in_parts_that_fit_the_window() {
     append(&log, &batch(&[&expected[0]])).unwrap();
     let batches = Vec::from_iter(expected[1..].iter().map(|value| batch(&[value])));
     assert!(append_all(&log, &batches, 0, NOW).iter().all(Result::is_ok));
-    assert_eq!(device.seen.lock().largest_write as u64, WINDOW);
+    assert_eq!(device.seen.lock().largest_write as u64, PIECE);
     assert!(values(&log) == expected);
 }
 
@@ -399,5 +399,21 @@ fn only_the_heavy_topic_is_held_back_until_it_is_flushed_or_deleted() {
         release(&dir, &logs[0]);
         assert_eq!(held_back(), [false; 4]);
         assert!(device.pacer.0.lock().resumes > 0);
+    }
+}
+
+#[test]
+fn records_that_a_follower_is_about_to_sync_hold_back_no_producer() {
+    for (buffering, is_held_back) in [(Buffering::Deferred, false), (Buffering::Off, true)] {
+        let temp = fast_temp();
+        let (_, dir) = Device::open(temp.path(), &segments_of(MIB));
+        let leading = log_of(&dir, TOPIC, 0, MIB);
+        let following = log_of(&dir, TOPIC, 1, 0);
+        for offset in 0..BURST_BYTES / VALUE_BYTES {
+            let mut builder = BatchBuilder::new(Codec::None).base_offset(offset as i64).leader_epoch(0);
+            builder.push(NOW, None, Some(&[7; VALUE_BYTES as usize]), &[]);
+            following.append_as_follower(0, &[Batch::check(builder.build()).unwrap()], buffering, NOW).unwrap();
+        }
+        assert_eq!(leading.is_held_back(), is_held_back);
     }
 }

@@ -206,6 +206,36 @@ fn pages_that_the_kernel_has_already_written_do_not_open_the_window() {
 }
 
 #[test]
+fn long_run_of_pages_that_were_already_written_does_not_open_the_window() {
+    let mut model = Model::new(Device::new(MS, 125.0), &[IMPORT], false);
+    model.run(1_050 * MS);
+    let device = std::mem::replace(&mut model.device, Device::new(MS / 200, 50_000.0));
+    model.run(10 * MS);
+    model.device = device;
+    model.run(10 * MS);
+    assert!(model.device.free_at - model.now < 10 * MS);
+}
+
+#[test]
+fn window_that_is_too_large_to_fill_shrinks() {
+    let mut model = Model::new(Device::new(MS, 125.0), &[IMPORT], false);
+    model.run(1_050 * MS);
+    let Model { mut scheduler, mut device, mut now, works, .. } = model;
+    works[0].in_flight.iter().chain(&works[0].waiting).for_each(|id| scheduler.end_unused(now, *id));
+    for _ in 0..3 {
+        now += 5 * MS;
+        scheduler.window.note_transfer(now, now - 5 * MS, 100 * MIB, true);
+    }
+    assert!(scheduler.window(now) > 30 * MIB);
+    let pieces = [(); 8].map(|()| scheduler.request(Work::Flush, "import", MIB, 0));
+    scheduler.admit(now, drop);
+    for id in pieces {
+        scheduler.end(device.submit(now, MIB), id);
+    }
+    assert!(scheduler.window(device.free_at) < MIB);
+}
+
+#[test]
 fn unused_pieces_do_not_pass_for_a_fast_device() {
     let mut scheduler = Scheduler::new(true);
     for now in (1..100).map(|step| step * MS) {
@@ -213,7 +243,7 @@ fn unused_pieces_do_not_pass_for_a_fast_device() {
         scheduler.admit(now, drop);
         scheduler.end_unused(now + MS / 10, id);
     }
-    assert_eq!(scheduler.window(100 * MS), LEAST);
+    assert_eq!(scheduler.window(100 * MS), 128 << 10);
 }
 
 #[test]

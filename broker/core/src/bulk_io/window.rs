@@ -3,9 +3,8 @@
 //!
 //! Both factors are measured, as in TCP's BBR. So the window needs no calibration, and follows a device whose limits change.
 //!
-//! - The *bandwidth* is the median rate of the last three rounds with a full window. The best one could be that of pages that the
-//!   kernel had already written. While the window limits the rate, the pieces take less than the allowed delay, so the window grows.
-//!   It stops when the rate does.
+//! - The *bandwidth* is the median rate of the last three rounds with a full window. While the window limits the rate, the
+//!   pieces take less than the allowed delay, so the window grows. It stops when the rate does. See [`Window::shows_rate`].
 //! - The *usual latency* is the upper quartile of the operations that met the smallest window or less. The fastest one would leave an
 //!   uneven device idle, and a quartile of all would include our own queue and grow without end. If a busy device has too few such
 //!   operations, a *probe* keeps the window at its smallest until it has, so the latency of a disturbance does not outlast it.
@@ -13,11 +12,13 @@
 //!   the operations that the device needs in flight adds the *spread*, which is the distance between the quartiles, to the delay.
 //!
 //! All that describes the device as it was, and a cloud disk can lose most of its speed while it is idle. So the window is never more than
-//! the smallest one plus what the device has [`RECENT`]ly transferred. After a pause it opens within a few pieces, or stays small.
+//! [`LEAST`] plus what the device has [`RECENT`]ly transferred. After a pause it opens within a few pieces, or stays small.
 
 use std::time::Duration;
 
-pub(super) const LEAST: u64 = 128 << 10;
+use super::LARGEST_PIECE;
+
+const LEAST: u64 = 128 << 10;
 pub(super) const MOST: u64 = 64 << 20;
 const TOLERANCE: Duration = Duration::from_micros(500);
 /// A round lasts this many allowed delays, so that its rate does not depend on where a piece ends.
@@ -33,7 +34,7 @@ const PROBE_AFTER: Duration = Duration::from_secs(2);
 /// Or two rounds, if they take longer.
 const RECENT: Duration = Duration::from_millis(100);
 
-/// The transfers since the last measurement of the rate. Only those count for which other work has waited.
+/// The transfers since the last measurement of the rate. Only those count that [show it](Window::shows_rate).
 #[derive(Default)]
 struct Round {
     bytes: u64,
@@ -68,11 +69,14 @@ pub(super) struct Window {
 
 impl Window {
     pub(super) fn bytes(&self, now: Duration) -> u64 {
-        if self.is_probing() {
-            return LEAST;
-        }
-        let wanted = (self.bandwidth() * self.allowed_delay().as_secs_f64()) as u64;
-        wanted.clamp(LEAST, MOST).min(LEAST + self.recent_bytes(now))
+        let wanted = if self.is_probing() { 0 } else { (self.bandwidth() * self.allowed_delay().as_secs_f64()) as u64 };
+        wanted.clamp(self.smallest(), MOST).min(LEAST + self.recent_bytes(now))
+    }
+
+    /// The window of a probe: a power of two that the device transfers within [`TOLERANCE`].
+    pub(super) fn smallest(&self) -> u64 {
+        let bytes = (self.bandwidth() * TOLERANCE.as_secs_f64()) as u64;
+        1 << bytes.clamp(LEAST, 2 * LARGEST_PIECE).ilog2()
     }
 
     fn bandwidth(&self) -> f64 {
@@ -96,14 +100,20 @@ impl Window {
         (self.recent_bytes as f64 * left.div_duration_f64(span)) as u64
     }
 
-    /// Records a transfer that has ended at `now`. The device has had bulk IO in flight at least since `busy_since`. Unless more work
-    /// `is_waiting` for the window, the rate is that of the work and not of the device.
-    pub(super) fn note_transfer(&mut self, now: Duration, busy_since: Duration, bytes: u64, is_waiting: bool) {
+    /// Whether a transfer that `took` this long has the rate of the device, and not that of the work. It has if more work `is_waiting`
+    /// for the window, or if it has waited in the device's queue, because the window is too large to fill. One that is far faster than
+    /// the usual latency has only found pages that the kernel had already written.
+    pub(super) fn shows_rate(&self, took: Duration, is_waiting: bool) -> bool {
+        if is_waiting { took >= self.usual_latency / 8 } else { took > 2 * self.allowed_delay() }
+    }
+
+    /// Records a transfer that has ended at `now`. The device has had bulk IO in flight at least since `busy_since`.
+    pub(super) fn note_transfer(&mut self, now: Duration, busy_since: Duration, bytes: u64, shows_rate: bool) {
         let busy = now.saturating_sub(busy_since.max(self.transferred_at));
         self.recent_bytes = self.recent_bytes(now) + bytes;
         self.transferred_at = now;
         self.busy_since_renewal += busy;
-        if !is_waiting || self.is_probing() {
+        if !shows_rate || self.is_probing() {
             return;
         }
         self.round.busy += busy;

@@ -42,6 +42,8 @@ pub enum TopicKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Params {
     pub fetch_offset: i64,
+    /// The offset below which a follower has synced its log; the fetch offset for any other client.
+    pub synced_offset: i64,
     pub log_start_offset: i64,
     pub max_bytes: i32,
     pub current_leader_epoch: i32,

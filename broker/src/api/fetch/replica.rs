@@ -10,8 +10,8 @@ use jackdaw_tiered::diskless;
 
 use crate::api::Context;
 use crate::broker::Broker;
-use crate::partition::Partition;
 use crate::partition::fetch_set::{FollowerFlags, Round};
+use crate::partition::{Partition, Wakeups};
 
 /// The replica id of a tool that reads from every replica, such as `kafka-replica-verification.sh`.
 pub(super) const DEBUGGING: i32 = -2;
@@ -62,6 +62,25 @@ pub(super) fn flags(request: &FetchRequest) -> FollowerFlags {
     FollowerFlags {
         accepts_pointers: request.field(fields::POINTER_FORMAT) == Some(diskless::FORMAT),
         is_degraded: request.has_field(fields::IS_DEGRADED),
+    }
+}
+
+/// Records the synced offsets of a sync report, and removes its partitions. The follower's next fetch repeats the offsets, so one
+/// that does not count gets no error.
+#[inline(never)]
+pub(super) fn take_sync_report(request: &mut Request, ctx: &Context<'_>) {
+    let topics = std::mem::take(&mut request.topics);
+    let mut partitions = std::mem::take(&mut request.partitions).into_iter();
+    let Some(Ok(replica)) = of(request, ctx) else { return };
+    let registry = ctx.broker.topics.glance();
+    let _wakeups = Wakeups::delay();
+    for named in topics {
+        let topic = registry.topic_by_id(named.id);
+        for named in partitions.by_ref().take(named.partitions) {
+            if let Some(partition) = topic.and_then(|topic| topic.partition(named.index).ok()) {
+                partition.record_sync(replica, &super::params(&named));
+            }
+        }
     }
 }
 

@@ -52,7 +52,7 @@ impl Response {
             SessionError::InvalidEpoch { session_id } => (ResponseError::InvalidFetchSessionEpoch, session_id),
             SessionError::TopicIdMismatch => (ResponseError::FetchSessionTopicIdError, NO_SESSION),
         };
-        Response::empty(version, ResponseHead { throttle_time_ms: 0, error_code: error.code(), session_id })
+        Response::empty(version, ResponseHead { error_code: error.code(), session_id, ..ResponseHead::default() })
     }
 
     /// Appends the response to `out`. An error is the reason to close the connection instead.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
 use jackdaw_broker_core::metadata::image::Configs;
 use jackdaw_broker_core::metadata::record::{PartitionState, Record};
-use jackdaw_protocol::extensions::fields::{REMOVAL_OFFSET, START_OVER};
+use jackdaw_protocol::extensions::fields::{self, Extended, REMOVAL_OFFSET, START_OVER};
 use jackdaw_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use jackdaw_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
 use jackdaw_protocol::messages::fetch_response::PartitionData;
@@ -83,6 +83,33 @@ impl Follower<'_> {
 
 fn has_records(data: &PartitionData) -> bool {
     data.records.as_ref().is_some_and(|records| !records.is_empty())
+}
+
+/// A request without a session of a follower that has one record, and has synced the log below `synced_offset`.
+fn with_one_record(id: i32, synced_offset: i64) -> FetchRequest {
+    let partition = FetchPartition::default().with_fetch_offset(1).with_current_leader_epoch(0);
+    let partition = partition.with_log_start_offset(0).with_field(fields::SYNCED_OFFSET, synced_offset);
+    let topic = FetchTopic::default().with_topic_id(TOPIC).with_partitions(vec![partition]);
+    let replica = ReplicaState::default().with_replica_id(BrokerId(id)).with_replica_epoch(far_epoch(id));
+    FetchRequest::default().with_replica_state(replica).with_session_epoch(-1).with_topics(vec![topic])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn record_that_followers_have_fetched_is_committed_only_after_their_sync_reports() {
+    let leader = leader().await;
+    let partition = leader.broker().topics.find("t", 0).unwrap();
+    leader.append("t", &[1]);
+    partition.log().flush().unwrap();
+    for id in [11, 12] {
+        let _: FetchResponse = leader.ask(17, with_one_record(id, 0)).await;
+    }
+    for id in [11, 12] {
+        assert_eq!(partition.log().high_watermark(), 0);
+        let response: FetchResponse =
+            leader.ask(17, with_one_record(id, 1).with_field(fields::IS_SYNC_REPORT, ())).await;
+        assert_eq!(response.responses, []);
+    }
+    assert_eq!(partition.log().high_watermark(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -390,6 +390,7 @@ impl Member {
     fn params(&self) -> Params {
         Params {
             fetch_offset: self.next.offset,
+            synced_offset: self.next.offset,
             log_start_offset: -1,
             max_bytes: fetch_size::MAX_BYTES as i32,
             current_leader_epoch: self.source_epoch,

@@ -137,3 +137,22 @@ fn what_was_asked_for_is_synced_when_the_threads_have_ended_be_it_of_one_log_or_
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn next_records_of_a_heavy_topic_are_written_back_during_the_sync_of_the_last_ones() {
+    let (broker, hang) = testing::TestBroker::with_two_dirs(&[("log.io.pacing.enable", "false")]).await;
+    broker.create("t", 1, &[]);
+    let partition = broker.broker().topics.partition("t", 0).unwrap();
+    partition.log().flush().unwrap();
+    hang.begin(jackdaw_storage::Operation::Sync, "t-0/00000000000000000000.log");
+    for _ in 0..2 {
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.push(1, None, Some(&vec![0; 200_000]), &[]);
+        let batches = [Batch::check(builder.build()).unwrap()];
+        partition.append(testing::from_client(&batches), None, 1, &mut Vec::new());
+        assert!(partition.log().unwritten_bytes() > 0);
+        partition.ask_for_sync();
+        testing::until("the record is on its way to the disk", || partition.log().unwritten_bytes() == 0).await;
+    }
+    assert_eq!(partition.log().durable_offset(), 0);
+}

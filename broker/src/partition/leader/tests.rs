@@ -22,7 +22,7 @@ fn leader(isr: &[i32]) -> Leader {
 }
 
 fn fetch(leader: &mut Leader, id: i32, offset: i64, end: i64, now: u64) {
-    leader.fetched(id, i64::from(id) * 10, offset, 0, end, at(now)).unwrap();
+    leader.fetched(id, i64::from(id) * 10, Position::synced(offset, 0), end, at(now)).unwrap();
 }
 
 #[test]
@@ -200,11 +200,11 @@ fn a_fenced_or_restarted_broker_is_not_put_back() {
 #[test]
 fn a_fetch_of_an_earlier_life_of_a_broker_changes_nothing() {
     let mut leader = leader(&[1, 2, 3]);
-    leader.fetched(2, 21, 105, 0, 150, at(1)).unwrap();
-    let refused = leader.fetched(2, 20, 150, 0, 150, at(2)).unwrap_err();
+    leader.fetched(2, 21, Position::synced(105, 0), 150, at(1)).unwrap();
+    let refused = leader.fetched(2, 20, Position::synced(150, 0), 150, at(2)).unwrap_err();
     assert_eq!(refused, FetchRefused::StaleBroker { epoch: 20, known: 21 });
     assert_eq!(leader.followers()[0].end, Some(105));
-    assert_eq!(leader.fetched(4, 40, 150, 0, 150, at(2)), Err(FetchRefused::NotAReplica(4)));
+    assert_eq!(leader.fetched(4, 40, Position::synced(150, 0), 150, at(2)), Err(FetchRefused::NotAReplica(4)));
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn a_replica_that_is_added_is_followed_and_one_that_is_removed_no_more() {
     assert!(leader.learned(8, &[1, 3, 4], &[1, 3], at(2)));
     let ids: Vec<i32> = leader.followers().iter().map(|f| f.id).collect();
     assert_eq!(ids, [3, 4]);
-    assert!(leader.fetched(2, 20, 100, 0, 100, at(3)).is_err());
+    assert!(leader.fetched(2, 20, Position::synced(100, 0), 100, at(3)).is_err());
 }
 
 mod random {
@@ -256,7 +256,7 @@ mod random {
                     Step::Append(count) => end += count,
                     Step::Fetch(id) => {
                         let i = id as usize;
-                        leader.fetched(id, epochs[i], ends[i], 0, end, at(now)).unwrap();
+                        leader.fetched(id, epochs[i], Position::synced(ends[i], 0), end, at(now)).unwrap();
                         ends[i] = end; // the follower syncs the records, and reports this offset in its next fetch
                     }
                     Step::Restart(id) => {
@@ -383,7 +383,7 @@ fn a_follower_that_takes_nothing_stays_where_too_few_others_have_the_records() {
 fn who_still_has_what_was_called_deleted_joins_only_after_deleting_it() {
     let mut leader = leader(&[1, 2]);
     let fetch = |leader: &mut Leader, id: i32, log_start| {
-        leader.fetched(id, i64::from(id) * 10, 120, log_start, 120, at(1)).unwrap();
+        leader.fetched(id, i64::from(id) * 10, Position::synced(120, log_start), 120, at(1)).unwrap();
     };
     fetch(&mut leader, 2, 0);
     assert_eq!(leader.deleted_below(50, all_active), 0, "the other one in sync still has them");
@@ -500,7 +500,7 @@ fn follower_joins_only_after_the_deletions_of_earlier_leaders() {
     // Retention advances the leader's log start offset meanwhile. The follower need not reach the new one.
     for (own, log_start, joins) in [(50, 0, false), (60, 50, true)] {
         leader.inherit_deletions(3, 30, own);
-        leader.fetched(3, 30, 120, log_start, 120, at(1)).unwrap();
+        leader.fetched(3, 30, Position::synced(120, log_start), 120, at(1)).unwrap();
         assert_eq!(leader.propose(&around(1, 120, 120)).is_some(), joins);
     }
 }
@@ -511,7 +511,7 @@ fn restarted_follower_joins_only_without_records_that_the_leader_cannot_compare(
     fetch(&mut leader, 2, 120, 120, 1);
     for (broker_epoch, own, log_start, joins) in [(29, 0, 0, false), (30, 120, 0, false), (30, 120, 120, true)] {
         leader.inherit_deletions(3, broker_epoch, own);
-        leader.fetched(3, broker_epoch, 120, log_start, 120, at(1)).unwrap();
+        leader.fetched(3, broker_epoch, Position::synced(120, log_start), 120, at(1)).unwrap();
         assert_eq!(leader.propose(&around(1, 120, 120)).is_some(), joins);
     }
 }
@@ -520,7 +520,7 @@ fn restarted_follower_joins_only_without_records_that_the_leader_cannot_compare(
 fn high_watermark_does_not_wait_for_the_backlog_of_a_follower_that_was_recently_caught_up() {
     let mut leader = leader(&[1, 2]);
     // The last fetch of follower 3 before its restart.
-    leader.fetched(3, 29, 120, 0, 120, at(1)).unwrap();
+    leader.fetched(3, 29, Position::synced(120, 0), 120, at(1)).unwrap();
     fetch(&mut leader, 2, 900, 900, 2);
     assert_eq!(leader.high_watermark(&around(2, 900, 120)), Some(900));
     fetch(&mut leader, 3, 120, 900, 3);
@@ -625,4 +625,41 @@ fn handover_fails_only_after_silence_or_at_the_lag_limit() {
         };
         assert_eq!((0..60).find(has_failed), Some(fails_at));
     }
+}
+
+fn during_sync(fetch_offset: i64, synced_offset: i64) -> Position {
+    Position { fetch_offset, synced_offset, log_start: 0 }
+}
+
+#[test]
+fn fetch_during_a_sync_commits_only_what_is_synced_until_its_sync_report() {
+    let mut leader = leader(&[1, 2]);
+    leader.fetched(2, 20, during_sync(150, 110), 150, at(1)).unwrap();
+    assert_eq!(leader.high_watermark(&around(1, 150, 100)), Some(110));
+    // Of another fetch, and of another broker epoch.
+    leader.synced(2, 20, during_sync(140, 140));
+    leader.synced(2, 19, during_sync(150, 150));
+    assert_eq!(leader.high_watermark(&around(1, 150, 110)), Some(110));
+    leader.synced(2, 20, during_sync(150, 130));
+    assert_eq!(leader.high_watermark(&around(1, 150, 110)), Some(130));
+}
+
+#[test]
+fn follower_that_always_fetches_during_its_syncs_stays_in_the_isr() {
+    let mut leader = leader(&[1, 2]);
+    for now in 1..100 {
+        let end = 200 + 10 * now as i64;
+        leader.fetched(2, 20, during_sync(end - 10, end - 30), end, at(now)).unwrap();
+        assert_eq!(leader.propose(&around(now, end, end - 30)), None);
+    }
+}
+
+#[test]
+fn follower_joins_the_isr_only_when_it_has_synced_the_committed_records() {
+    let mut leader = leader(&[1, 2]);
+    fetch(&mut leader, 2, 150, 150, 1);
+    leader.fetched(3, 30, during_sync(150, 110), 150, at(1)).unwrap();
+    assert_eq!(leader.propose(&around(1, 150, 120)), None);
+    leader.synced(3, 30, during_sync(150, 120));
+    assert_eq!(leader.propose(&around(1, 150, 120)).unwrap().added, [3]);
 }

@@ -9,6 +9,7 @@ use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
 use super::*;
+use crate::partition::leader::Position;
 
 const WAIT: Duration = MIN_COPY_PAUSE;
 const DELETE_RETENTION: Duration = Duration::from_secs(20);
@@ -120,7 +121,7 @@ impl History {
 
     fn fetch(&mut self, id: usize, count: usize) {
         let [leader, follower] = self.replicas.get_disjoint_mut([self.leader_id, id]).unwrap();
-        self.leader.fetched(id as i32, 0, follower.end, 0, leader.end, self.now).unwrap();
+        self.leader.fetched(id as i32, 0, Position::synced(follower.end, 0), leader.end, self.now).unwrap();
         let cleaned_offset = if self.without == Without::CheckingTheCleanedOffset { i64::MAX } else { leader.cleaned };
         let source = Source { cleaned_offset, kept_from: None, epochs: vec![(0, leader.end)] };
         let before = 0..follower.end;

@@ -79,7 +79,9 @@ impl Here {
     }
 
     fn fetch_in(&self, session: Option<i32>, replica: i32, epoch: i32, offset: i64) {
-        self.partition.replica_fetched(epoch, (replica, i64::from(replica) * 10, session), offset, 0).unwrap();
+        self.partition
+            .replica_fetched(epoch, (replica, i64::from(replica) * 10, session), Position::synced(offset, 0))
+            .unwrap();
     }
 }
 
@@ -427,9 +429,9 @@ async fn records_are_deleted_for_good_when_every_replica_in_sync_has_deleted_the
     }
     assert_eq!(here.partition.log().delete_records_before(1).unwrap(), 1);
     assert_eq!(here.partition.low_watermark(), Ok(0));
-    here.partition.replica_fetched(3, (2, 20, None), 1, 1).unwrap();
+    here.partition.replica_fetched(3, (2, 20, None), Position::synced(1, 1)).unwrap();
     assert_eq!(here.partition.low_watermark(), Ok(0));
-    here.partition.replica_fetched(3, (3, 30, None), 1, 1).unwrap();
+    here.partition.replica_fetched(3, (3, 30, None), Position::synced(1, 1)).unwrap();
     assert_eq!(here.partition.low_watermark(), Ok(1));
     here.is(2, 4);
     assert_eq!(here.partition.low_watermark(), Err(NotServed::NotLeader { leader: 2, epoch: 4 }));
@@ -587,7 +589,9 @@ fn record_of_acks_all_is_not_readable_before_the_leader_has_synced_it() {
     let _durable = here.partition.durable(1, epoch);
     // Record the followers' offsets directly, because `fetch` would start the leader's sync.
     here.partition.change_leader_state(|leader| {
-        [2, 3].into_iter().for_each(|id| leader.fetched(id, i64::from(id) * 10, 1, 0, 1, Duration::ZERO).unwrap());
+        [2, 3]
+            .into_iter()
+            .for_each(|id| leader.fetched(id, i64::from(id) * 10, Position::synced(1, 0), 1, Duration::ZERO).unwrap());
     });
     here.partition.update_replicas();
     assert_eq!(here.partition.log().high_watermark(), 0);

@@ -2,7 +2,6 @@
 
 use futures_util::FutureExt as _;
 use jackdaw_broker_core::controller::testing::{far_epoch, registered, registration};
-use jackdaw_broker_core::metadata::mirrors::MirrorTopic;
 use jackdaw_broker_core::metadata::record::{Endpoint, PartitionState, Record, Registration};
 use jackdaw_protocol::messages::Encodable;
 use jackdaw_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
@@ -10,9 +9,11 @@ use jackdaw_protocol::records::{BatchBuilder, Codec};
 use jackdaw_storage::Operation;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
+use uuid::Uuid;
 
 use super::super::assigned::Move;
 use super::super::round::{FetcherToken, LastLoggedFailure};
+use super::super::session::Ask;
 use super::*;
 use crate::testing::{Hang, TestBroker, damage, on_full_disk};
 
@@ -183,7 +184,7 @@ async fn a_fetcher_asks_for_as_much_and_rests_as_long_as_is_set() {
     let broker = TestBroker::start(&settings).await;
     let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
     let ask = fetcher.session.next_request();
-    let request = fetcher.request(ask, Duration::ZERO);
+    let request = request::fetch(&fetcher.broker, ask, Duration::ZERO);
     assert_eq!((request.min_bytes, request.max_bytes), (77, 7_777_777));
     let error = |pause: Pause, _| pause.after_error(Duration::ZERO, fetcher.longest_pause(), u32::MAX);
     assert_eq!((0..5).fold(Pause::default(), error).until, Duration::from_millis(30));
@@ -194,7 +195,7 @@ async fn a_fetcher_asks_for_no_more_than_it_takes_as_an_answer_whatever_is_set()
     let broker = TestBroker::start(&[("replica.fetch.response.max.bytes", "2147483647")]).await;
     let mut fetcher = Fetcher::new(broker.broker().clone(), 2, Arc::default(), Arc::default());
     let ask = fetcher.session.next_request();
-    let asked = usize::try_from(fetcher.request(ask, Duration::ZERO).max_bytes).unwrap();
+    let asked = usize::try_from(request::fetch(&fetcher.broker, ask, Duration::ZERO).max_bytes).unwrap();
     let taken = broker.broker().channel.peer_config().max_response_bytes;
     assert!(asked <= taken / 2, "{asked} bytes are asked for, and {taken} taken");
 }
@@ -339,28 +340,66 @@ async fn a_fetch_offset_is_sent_only_after_the_records_below_it_are_synced() {
     assert_eq!(own.partition.log().durable_offset(), 1);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn replica_below_the_high_watermark_fetches_during_its_sync_within_a_limit() {
-    let cases = [(2, 0, false, true), (1, 0, false, false), (2, OVERLAP_BYTES, false, false), (2, 0, true, false)];
-    for (high_watermark, overlapped_bytes, is_mirror, is_requested) in cases {
-        let (broker, hang) = TestBroker::with_two_dirs(&[("log.journal.max.bytes", "0")]).await;
-        broker.create("t", 1, &[]);
-        if is_mirror {
-            let (id, topic) = (partition_of(&broker, 0).0.0, Some(MirrorTopic::default()));
-            broker.publish(vec![Record::MirrorTopicChanged { id, topic }]).await;
-        }
-        let (key, own) = partition_of(&broker, 0);
-        let (mut fetcher, mut response) = (fetcher_of(&broker, [(key, own.clone())]), one_record(key.0));
-        (fetcher.overlapped_bytes, response.responses[0].partitions[0].high_watermark) =
-            (overlapped_bytes, high_watermark);
-        hang.begin(jackdaw_storage::Operation::Sync, "t-0");
-        fetcher.take(response).await;
-        fetcher.update_session().await;
-        hang.reached().await;
-        let offsets: Vec<_> = fetcher.session.next_request().partitions.iter().map(|it| it.1.fetch_offset).collect();
-        assert_eq!(own.partition.log().durable_offset(), 0);
-        assert_eq!(offsets, Vec::from_iter(is_requested.then_some(1)), "high watermark {high_watermark}");
+/// A response with one record of this size at `offset` of partition 0, from a leader that reads synced offsets.
+fn sized_record(topic: Uuid, offset: i64, bytes: usize) -> FetchResponse {
+    let mut records = BatchBuilder::new(Codec::None).base_offset(offset);
+    records.push(1, None, Some(&vec![0; bytes]), &[]);
+    let mut response = answer_for(topic, 0).with_session_id(7).with_field(fields::READS_SYNCED_OFFSET, ());
+    response.responses[0].partitions[0].records = Some(records.build());
+    response
+}
+
+const HEAVY: usize = 200_000;
+
+impl Fetcher {
+    /// The fetch offset and the synced offset of the next request's partition; `None` if the round waits for a sync.
+    fn offsets_without_waiting(&mut self) -> Option<(i64, i64)> {
+        self.update_session().now_or_never()?;
+        self.session.next_request().partitions.first().map(|(_, params)| (params.fetch_offset, params.synced_offset))
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_heavy_topic_is_fetched_during_its_sync_and_only_from_a_leader_that_reads_synced_offsets() {
+    for (bytes, is_read, expected) in [(HEAVY, true, Some((1, 0))), (HEAVY, false, None), (1000, true, None)] {
+        let (broker, _hang) = broker_with_hung_syncs().await;
+        let (key, followed) = partition_of(&broker, 0);
+        let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, followed))]);
+        let mut response = sized_record(key.0, 0, bytes);
+        response.unknown_tagged_fields.retain(|_, _| is_read);
+        fetcher.take(response).await;
+        assert_eq!(fetcher.offsets_without_waiting(), expected, "{bytes} bytes");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replica_stops_fetching_when_its_overlapped_sync_is_late() {
+    let (broker, _hang) = broker_with_hung_syncs().await;
+    let (key, followed) = partition_of(&broker, 0);
+    let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, followed))]);
+    for offset in 0..overlap::RESPONSES_MAX as i64 {
+        assert!(!fetcher.overlap.is_full());
+        fetcher.take(sized_record(key.0, offset, HEAVY)).await;
+    }
+    assert!(fetcher.overlap.is_full());
+    fetcher.rest(None).await;
+    fetcher.apply_changes();
+    assert_eq!(fetcher.update_session().now_or_never(), Some(Session::Current));
+    assert!(fetcher.session.is_empty() && fetcher.overlap.is_empty(), "the leader would count it as caught up");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn overlap_ends_with_the_assignment() {
+    let (broker, _hang) = broker_with_hung_syncs().await;
+    let (key, followed) = partition_of(&broker, 0);
+    let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, followed))]);
+    fetcher.take(sized_record(key.0, 0, HEAVY)).await;
+    let followed = fetcher.assigned.take(&key).unwrap();
+    let turn = followed.turn.next();
+    fetcher.assigned.put(key, Followed { turn: turn.clone(), ..{ followed } });
+    fetcher.apply_changes();
+    assert!(turn.has_come());
+    assert_eq!(fetcher.offsets_without_waiting(), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -446,9 +485,9 @@ async fn replica_that_is_far_behind_is_handed_to_another_fetcher_until_it_has_ca
         moves.try_recv().ok().map(|(_, cause)| cause)
     };
     assert_eq!(moves_after(Traffic::InSync, 1 << 20, 5), Some(Move::To(Traffic::CatchUp)));
-    assert_eq!(moves_after(Traffic::InSync, 100, 5), None);
+    assert_eq!(moves_after(Traffic::InSync, 0, 5), None);
     assert_eq!(moves_after(Traffic::InSync, 1 << 20, 0), None);
-    assert_eq!(moves_after(Traffic::CatchUp, 100, 5), None);
+    assert_eq!(moves_after(Traffic::CatchUp, 100, 5), Some(Move::To(Traffic::CatchUp)));
     assert_eq!(moves_after(Traffic::CatchUp, 100, 0), Some(Move::To(Traffic::InSync)));
 }
 
@@ -520,19 +559,19 @@ async fn fetcher_of_the_isr_does_not_wait_for_the_sync_of_a_replica_that_has_jus
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_busy_replica_in_the_isr_fetches_more_than_the_default() {
+async fn only_a_replica_in_a_lane_fetches_more_than_the_default() {
     let cases = [
-        (&[][..], true, 10 << 20),
-        (&[], false, 1_048_588),
-        (&[("replica.fetch.max.bytes", "2000000")], true, 2_000_000),
+        (&[][..], Traffic::Lane(0), 10 << 20),
+        (&[], Traffic::InSync, 1_048_588),
+        (&[], Traffic::CatchUp, 1_048_588),
+        (&[("replica.fetch.max.bytes", "2000000")], Traffic::Lane(0), 2_000_000),
     ];
-    for (settings, is_in_sync, expected) in cases {
+    for (settings, traffic, expected) in cases {
         let (broker, key, followed) = broker_and_topic(settings, &[]).await;
-        let followed = if is_in_sync { followed } else { leave_in_sync(&broker, followed) };
-        let mut fetcher = fetcher_of(&broker, [(key, followed)]);
-        assert!(fetcher.prepare().await.partitions[0].1.max_bytes <= 2_000_000);
-        let followed = fetcher.replicas.get(&key).unwrap().followed.clone();
-        fetcher.apply((key, followed, RoundResult::Fine { bytes: 1 << 20, lag: 0 }), Duration::ZERO);
-        assert_eq!(fetcher.prepare().await.partitions[0].1.max_bytes, expected, "{settings:?} {is_in_sync}");
+        let (report_move, _moves) = tokio::sync::mpsc::unbounded_channel();
+        let assigned = Arc::new(Assigned::for_dir(dir_of(&followed.partition), traffic, report_move));
+        assigned.put(key, followed);
+        let mut fetcher = Fetcher::new(broker.broker().clone(), 2, assigned, Arc::default());
+        assert_eq!(fetcher.prepare().await.partitions[0].1.max_bytes, expected, "{settings:?} {traffic:?}");
     }
 }

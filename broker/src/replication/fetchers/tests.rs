@@ -84,16 +84,15 @@ async fn each_log_directory_has_its_own_fetcher_also_after_a_replica_moves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replicas_leave_for_their_catch_up_at_once_and_return_together() {
+async fn replicas_leave_for_their_catch_up_and_return_at_once() {
     let (_broker, mut fetchers) = of_sixteen_partitions().await;
     let keys: Vec<Key> = fetchers.places.keys().copied().take(3).collect();
     let catching_up = |fetchers: &Fetchers| -> usize {
         fetchers.by_place.iter().filter(|(place, _)| place.3 == Traffic::CatchUp).map(|(_, it)| it.len()).sum()
     };
     keys.iter().for_each(|key| fetchers.note_move(*key, Move::To(Traffic::CatchUp)));
-    keys[..2].iter().for_each(|key| fetchers.note_move(*key, Move::To(Traffic::InSync)));
     assert_eq!(catching_up(&fetchers), 3);
-    fetchers.return_caught_up();
+    keys[..2].iter().for_each(|key| fetchers.note_move(*key, Move::To(Traffic::InSync)));
     assert_eq!(catching_up(&fetchers), 1);
 }
 
@@ -107,7 +106,6 @@ async fn replica_that_lags_again_before_its_return_stays_with_its_fetcher() {
     while let Ok((key, cause)) = fetchers.moved.try_recv() {
         fetchers.note_move(key, cause);
     }
-    fetchers.return_caught_up();
     assert_eq!(fetchers.places[&key].3, Traffic::CatchUp);
 }
 
@@ -126,20 +124,20 @@ async fn a_fetcher_that_panics_is_replaced_by_one_that_takes_over_its_partitions
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_partitions_of_a_bulk_topic_move_to_its_lane_except_those_that_catch_up() {
+async fn all_partitions_of_a_heavy_topic_move_to_its_lane_except_those_that_catch_up() {
     let (broker, mut fetchers) = of_sixteen_partitions().await;
     let key = *fetchers.places.keys().next().unwrap();
     broker.create("quiet", 1, &[]);
     fetchers.assign(broker.broker().topics.partition("quiet", 0).unwrap(), RoleTask::Follow { leader: 2, epoch: 0 });
     let sizes = |fetchers: &Fetchers| {
         let size = |traffic| fetchers.places.values().filter(|place| place.3 == traffic).count();
-        [Traffic::InSync, Traffic::Bulk(0), Traffic::CatchUp].map(size)
+        [Traffic::InSync, Traffic::Lane(0), Traffic::CatchUp].map(size)
     };
     fetchers.note_move(key, Move::To(Traffic::CatchUp));
-    fetchers.note_move(key, Move::Bulk);
+    fetchers.note_move(key, Move::Heavy(10 << 20));
     assert_eq!(sizes(&fetchers), [1, 15, 1]);
     fetchers.relocate(key, Move::To(Traffic::InSync));
     assert_eq!(sizes(&fetchers), [1, 16, 0]);
-    fetchers.bulk.take_quiet(Duration::MAX).into_iter().for_each(|topic| fetchers.relocate_topic(topic));
+    fetchers.lanes.take_quiet(Duration::MAX).into_iter().for_each(|topic| fetchers.relocate_topic(topic));
     assert_eq!(sizes(&fetchers), [17, 0, 0]);
 }

@@ -1,7 +1,14 @@
 use super::*;
 
 fn params(fetch_offset: i64) -> Params {
-    Params { fetch_offset, log_start_offset: 0, max_bytes: 1, current_leader_epoch: 0, last_fetched_epoch: 0 }
+    Params {
+        fetch_offset,
+        synced_offset: fetch_offset,
+        log_start_offset: 0,
+        max_bytes: 1,
+        current_leader_epoch: 0,
+        last_fetched_epoch: 0,
+    }
 }
 
 /// The next request, after `wanted` has replaced the session's partitions.

@@ -446,6 +446,7 @@ impl LedPartition {
         };
         let params = Params {
             fetch_offset: offset,
+            synced_offset: offset,
             log_start_offset: -1,
             max_bytes: i32::MAX,
             current_leader_epoch: self.leader_epoch,

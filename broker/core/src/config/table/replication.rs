@@ -91,7 +91,7 @@ pub(super) const DEFS: &[Def] = &[
         ReadOnly,
         "The maximum bytes that a follower fetches per partition. It must not be less than message.max.bytes or any \
          topic's max.message.bytes; changes that would break this rule are rejected. Best left unset: it then \
-         follows the largest of them, and a busy in-sync replica may fetch up to replica.fetch.response.max.bytes.",
+         follows the largest of them, and a heavy topic may fetch up to replica.fetch.response.max.bytes.",
     ),
     row(
         "replica.fetch.min.bytes",

@@ -8,7 +8,14 @@ fn topic() -> TopicKey {
 }
 
 fn at(fetch_offset: i64) -> Params {
-    Params { fetch_offset, log_start_offset: -1, max_bytes: 10, current_leader_epoch: -1, last_fetched_epoch: -1 }
+    Params {
+        fetch_offset,
+        synced_offset: fetch_offset,
+        log_start_offset: -1,
+        max_bytes: 10,
+        current_leader_epoch: -1,
+        last_fetched_epoch: -1,
+    }
 }
 
 fn indexes(table: &Partitions<bool>, slots: &[usize]) -> Vec<i32> {

@@ -413,8 +413,9 @@ async fn a_follower_whose_set_cannot_be_kept_does_not_poll() {
     let replica = ReplicaState::default().with_replica_id(BrokerId(FOLLOWER)).with_replica_epoch(far_epoch(FOLLOWER));
     let request = request(&all_at_start()).with_replica_state(replica);
     test.serve(17, request.clone()).await;
-    let next = Request::from_codec(17, request.with_max_wait_ms(LONG_MS));
-    let ControlFlow::Continue((_, Awaited::Records(progress))) = fetch(&next, Default::default(), &test.context(17))
+    let mut next = Request::from_codec(17, request.with_max_wait_ms(LONG_MS));
+    let ControlFlow::Continue((_, Awaited::Records(progress))) =
+        fetch(&mut next, Default::default(), &test.context(17))
     else {
         panic!("the fetch does not wait")
     };

@@ -17,6 +17,7 @@ use jackdaw_broker_core::metadata::record::Record;
 use uuid::Uuid;
 
 use crate::coordinator::{Groups, Outcome};
+use crate::partition::leader::Position;
 use crate::testing::{PRINCIPAL, TestBroker};
 
 /// The id of a follower that is in the ISR, but never fetches unless the test does so for it.
@@ -73,7 +74,7 @@ async fn below_min_isr_a_new_coordinator_returns_offsets_unless_their_group_has_
     let committed = broker.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committed", 7));
     let partition = broker.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
     let (epoch, end) = (partition.leader_epoch(), partition.log().log_end_offset());
-    partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), end, 0).unwrap();
+    partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), Position::synced(end, 0)).unwrap();
     assert_eq!(committed.wait().await, Ok(vec![Ok(())]));
     let _unreplicated = broker.groups.commit(PRINCIPAL, CommitApi::MemberEpochs, commit("committing", 8));
     let fenced = Record::BrokerFenced { broker: SILENT, epoch: far_epoch(SILENT), defaults: DEFAULTS };
@@ -107,7 +108,7 @@ async fn a_heartbeat_waits_for_a_load_and_for_its_epoch_but_not_for_offset_commi
     assert!(matches!(heartbeat(&broker.groups, 0), Outcome::Later(_)), "a retry depends on the same records");
     let partition = broker.topics.partition(CONSUMER_OFFSETS, 0).unwrap();
     let (epoch, end) = (partition.leader_epoch(), partition.log().log_end_offset());
-    partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), end, 0).unwrap();
+    partition.replica_fetched(epoch, (SILENT, far_epoch(SILENT), None), Position::synced(end, 0)).unwrap();
     let generation = joined.wait().await.unwrap().member_epoch;
 
     let committer = Committer { member_id: "a".into(), instance_id: None, generation };
