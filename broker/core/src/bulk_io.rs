@@ -185,7 +185,8 @@ impl<T> Scheduler<T> {
             return;
         }
         self.note_latency(now, piece.admitted_at);
-        let shows_rate = self.window.shows_rate(now - piece.admitted_at, !self.waiting.is_empty());
+        let shows_rate =
+            self.window.shows_rate(now - piece.admitted_at, self.used + piece.cost(), !self.waiting.is_empty());
         // By its cost, so that the window also suits many small pieces, which the device's operations a second limit.
         self.window.note_transfer(now, self.busy_since(piece.admitted_at), piece.cost(), shows_rate);
     }
@@ -208,7 +209,8 @@ impl<T> Scheduler<T> {
         }
         self.note_latency(now, began);
         if bulk_bytes > 0 {
-            let shows_rate = self.window.shows_rate(now - began, bulk_bytes >= window / 2 || !self.waiting.is_empty());
+            let shows_rate =
+                self.window.shows_rate(now - began, bulk_bytes, bulk_bytes >= window / 2 || !self.waiting.is_empty());
             self.window.note_transfer(now, self.busy_since(began), bulk_bytes, shows_rate);
         }
     }

@@ -113,7 +113,7 @@ impl ReplicaSyncs {
     }
 
     /// The failures so far.
-    pub(crate) fn into_errors(self) -> SyncErrors {
+    pub(crate) fn take_errors(&self) -> SyncErrors {
         std::mem::take(&mut *self.errors.lock())
     }
 }
@@ -124,7 +124,7 @@ pub(crate) async fn sync_replicas(partitions: &[Arc<Partition>], timeout: Durati
     if !timeout.is_zero() {
         let _ = tokio::time::timeout(timeout, syncs.ended()).await;
     }
-    syncs.into_errors()
+    syncs.take_errors()
 }
 
 #[cfg(test)]

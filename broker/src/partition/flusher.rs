@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use jackdaw_broker_core::clock::Clock;
 use jackdaw_broker_core::latency::Histogram;
-use jackdaw_storage::{HEAVY_BYTES, Journaled, Log, LogDir, Pacer as _, StorageError};
+use jackdaw_storage::{HEAVY_BYTES, Journaled, Log, LogDir, Pacer as _, StorageError, WrittenGroup};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::bulk_io::BulkIo;
@@ -48,6 +48,9 @@ impl Partition {
 
 /// A partition to sync, and the location of its log at the time of the request.
 type SyncTarget = (Arc<Partition>, Arc<LogLocation>);
+
+/// The result of each sync, with the index of its log.
+type SyncResults = Vec<(usize, Result<i64, StorageError>)>;
 
 #[derive(Default)]
 struct SyncQueue {
@@ -243,14 +246,15 @@ impl Flusher {
                 SyncJob::Journal => self.journal(&mut job),
                 SyncJob::Bulk(_) if have_large_tails(&job.wanted) => {
                     let wanted = job.wanted.clone();
-                    self.flush(&wanted, || {
+                    let release = || {
                         let mut asked = self.asked.lock();
                         job.wanted.clear();
                         asked.release(&wanted);
                         self.call_thread(asked);
-                    });
+                    };
+                    self.flush(&wanted, release, LogDir::flush_written_concurrently);
                 }
-                SyncJob::Flush | SyncJob::Bulk(_) => self.flush(&job.wanted, || ()),
+                SyncJob::Flush | SyncJob::Bulk(_) => self.flush(&job.wanted, || (), LogDir::flush_written),
             }
         }
     }
@@ -287,13 +291,13 @@ impl Flusher {
     }
 
     /// `on_started` is called once all bytes of the logs are on their way to the disk.
-    fn flush(&self, wanted: &[SyncTarget], on_started: impl FnOnce()) {
+    fn flush(&self, wanted: &[SyncTarget], on_started: impl FnOnce(), sync: fn(&LogDir, &WrittenGroup) -> SyncResults) {
         let (logs, stopwatch, delays_commits) = (begin(wanted), self.clock.stopwatch(), self.delays_commits(wanted));
         let commit_syncs = delays_commits.then_some(&self.health.commit_syncs);
         commit_syncs.inspect(|syncs| syncs.lock().begin_writeback());
         let written = self.dir.write_back(logs, on_started);
         commit_syncs.inspect(|syncs| syncs.lock().end_writeback());
-        let (results, _) = self.measure(delays_commits, || self.dir.flush_written(&written), || true);
+        let (results, _) = self.measure(delays_commits, || sync(&self.dir, &written), || true);
         self.log_syncs.record(stopwatch.elapsed());
         report(wanted, results);
     }
@@ -411,7 +415,7 @@ fn begin(wanted: &[SyncTarget]) -> Vec<Arc<Log>> {
 }
 
 /// Passes each sync result to its partition. A log that was moved meanwhile is synced again in its new directory.
-fn report(wanted: &[SyncTarget], results: Vec<(usize, Result<i64, StorageError>)>) {
+fn report(wanted: &[SyncTarget], results: SyncResults) {
     let _wakeups = Wakeups::delay();
     for (at, result) in results {
         let (partition, _) = &wanted[at];

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use jackdaw_broker_core::fetch::session::INITIAL_EPOCH;
@@ -323,6 +323,7 @@ impl Fetcher {
         };
         let followed = replica.followed.clone();
         let is_accepted = replica.is_accepted;
+        let is_catching_up = replica.is_catching_up;
         let is_throttled = is_throttled(&self.broker, &key, replica) && !replica.unthrottled.covers_last_response();
         if !followed.turn.has_come() || replica.recovery.must_wait(&self.broker, &followed.partition, now) {
             self.defer(key);
@@ -342,8 +343,11 @@ impl Fetcher {
             |topic: usize| self.broker.config().effective_replica_fetch_max_bytes(topic.max(of_brokers)).max(least);
         let params = match round::position(&followed, max_bytes) {
             Position::Synced(params) => params,
+            // Commits wait for a replica that fetches at the leader's end, so one outside the ISR first syncs its backlog.
             Position::Unsynced
                 if self.overlap.covers(&key)
+                    && (is_catching_up
+                        || self.broker.topics.image().is_in_sync(self.broker.node_id(), key.0, key.1))
                     && let Some(params) = round::params_during_sync(&followed, max_bytes) =>
             {
                 params
@@ -535,8 +539,9 @@ impl Fetcher {
         self.progress.tell(now);
     }
 
-    /// Reports the heavy topics of a response, and returns those of their partitions that may be fetched during their syncs.
-    fn report_heavy(&mut self, response: &FetchResponse) -> overlap::Partitions {
+    /// Reports the heavy topics of a response, and returns those of their partitions that may be fetched during their syncs. The
+    /// result holds no token, so a partition can move during the appends.
+    fn report_heavy(&mut self, response: &FetchResponse) -> Vec<(Key, Weak<Followed>)> {
         let heavy = lanes::heavy_in(response);
         for (topic, bytes) in &heavy {
             match self.assigned.traffic {
@@ -548,19 +553,22 @@ impl Fetcher {
                 Traffic::Diskless => {}
             }
         }
-        let mut partitions = overlap::Partitions::default();
+        let mut partitions = Vec::new();
         if response.has_field(fields::READS_SYNCED_OFFSET) {
             for topic in response.responses.iter().filter(|topic| heavy.contains_key(&topic.topic_id)) {
                 let with_records = topic.partitions.iter().filter(|data| round::record_bytes(data) > 0);
                 let keys = with_records.map(|data| (topic.topic_id, data.partition_index));
-                partitions.extend(keys.filter_map(|key| Some((key, self.replicas.get(&key)?.followed.clone()))));
+                partitions
+                    .extend(keys.filter_map(|key| Some((key, Arc::downgrade(&self.replicas.get(&key)?.followed)))));
             }
         }
         partitions
     }
 
     /// Starts the syncs of these partitions, unless they need none, were reassigned, or their appends are late.
-    fn start_overlap(&mut self, mut partitions: overlap::Partitions) {
+    fn start_overlap(&mut self, heavy: Vec<(Key, Weak<Followed>)>) {
+        let mut partitions: overlap::Partitions =
+            heavy.into_iter().filter_map(|(key, followed)| Some((key, followed.upgrade()?))).collect();
         partitions.retain(|key, followed| {
             let log = followed.partition.log();
             followed.partition.on_disk_of(&log) < log.log_end_offset()
@@ -671,6 +679,10 @@ impl Fetcher {
         replica.is_catching_up = matches!(result, RoundResult::Fine { bytes: 1.., lag: 1.. });
         match result {
             RoundResult::Fine { bytes, lag } => {
+                if bytes > 0 && self.overlap.covers(&key) {
+                    // No round waits for these records, even if they are few.
+                    followed.partition.ask_for_sync();
+                }
                 if !is_throttled(&self.broker, &key, replica) {
                     replica.unthrottled = NewRecords::default();
                 } else if is_adding(&self.broker.topics.image(), key.0, key.1, self.broker.node_id()) {

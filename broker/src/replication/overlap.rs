@@ -24,7 +24,7 @@ use crate::broker::Broker;
 use crate::partition::{ReplicaSyncs, SyncErrors};
 use crate::peer::Peer;
 
-/// With the syncs of this many responses in flight, the fetcher waits. That bounds a follower's unsynced bytes.
+/// With the syncs of this many responses in flight, the fetcher waits. If some of them are late, it waits for each new one instead.
 pub(super) const RESPONSES_MAX: usize = 4;
 
 pub(super) type Partitions = HashMap<Key, Arc<Followed>>;
@@ -58,12 +58,15 @@ pub(super) struct Ended {
 pub(super) struct Overlap {
     in_flight: Vec<InFlight>,
     ended: Vec<Ended>,
+    /// The syncs that were late, and may still be running.
+    late: Vec<ReplicaSyncs>,
 }
 
 impl Overlap {
-    /// Starts the syncs of a response. They are late after `patience`.
+    /// Starts the syncs of a response, unless the disk is too far behind. They are late after `patience`.
     pub(super) fn start(&mut self, partitions: Partitions, patience: Duration) {
-        if !partitions.is_empty() {
+        self.late.retain_mut(|syncs| syncs.ended().now_or_never().is_none());
+        if !partitions.is_empty() && self.in_flight.len() + self.late.len() < RESPONSES_MAX {
             let syncs = ReplicaSyncs::start(partitions.values().map(|followed| &followed.partition));
             self.in_flight.push(InFlight { partitions, syncs, deadline: Box::pin(sleep(patience)) });
         }
@@ -97,7 +100,9 @@ impl Overlap {
         let any = select_all(self.in_flight.iter_mut().map(|it| Box::pin(it.end())));
         let (is_late, at) = any.map(|(is_late, at, _others)| (is_late, at)).await;
         let InFlight { partitions, syncs, .. } = self.in_flight.remove(at);
-        &self.ended.push_mut(Ended { partitions, errors: syncs.into_errors(), is_late }).partitions
+        let errors = syncs.take_errors();
+        self.late.extend(is_late.then_some(syncs));
+        &self.ended.push_mut(Ended { partitions, errors, is_late }).partitions
     }
 
     /// Sends a sync report to `leader` whenever the syncs of a response end. It runs during a fetch, which may take `timeout`.

@@ -111,6 +111,11 @@ impl LogDir {
 
     /// The second step, which waits only for the disk. It may leave out the records that were appended since the first step began.
     pub fn flush_written(&self, group: &WrittenGroup) -> Vec<(usize, Result<i64, StorageError>)> {
+        group.sync_all(&self.shared.disk)
+    }
+
+    /// [`LogDir::flush_written`] on several threads, for logs whose next writeback may have begun.
+    pub fn flush_written_concurrently(&self, group: &WrittenGroup) -> Vec<(usize, Result<i64, StorageError>)> {
         group.sync_concurrently(&self.shared.disk)
     }
 

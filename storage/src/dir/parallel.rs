@@ -26,7 +26,8 @@ pub(super) fn in_parallel<T: Send>(
     };
     std::thread::scope(|scope| {
         for _ in 1..threads.min(pieces) {
-            scope.spawn(run);
+            // At a limit on threads, the others do the work.
+            drop(std::thread::Builder::new().spawn_scoped(scope, run));
         }
         run();
     });

@@ -348,6 +348,8 @@ impl Log {
         let bytes = writer.end.size - before.size;
         let copied_arrival_ms = writer.staged_arrival_ms();
         writer.active.note_arrival(copied_arrival_ms)?;
+        // A follower limits the bytes that it is about to sync itself. In the backlog, they would stop this broker's producers.
+        let is_synced_by_follower = buffering == Buffering::Deferred && batches[0].origin == Origin::Leader;
         // The buffer knows only the time of the append.
         let buffering = if copied_arrival_ms.is_some() { Buffering::Off } else { buffering };
         let is_buffered = self.prepare_buffer(writer, buffering, bytes)?;
@@ -375,8 +377,7 @@ impl Log {
         self.offsets.publish_end(writer.end.offset);
         self.request_next(writer, config);
         self.count_for_writeback(writer, bytes, is_buffered);
-        // A follower limits the bytes that it is about to sync itself. In the backlog, they would stop this broker's producers.
-        if !is_buffered && !(buffering == Buffering::Deferred && batches[0].origin == Origin::Leader) {
+        if !is_buffered && !is_synced_by_follower {
             self.add_to_backlog(writer, bytes);
         }
         writer.scratch.clear();

@@ -42,6 +42,7 @@ fn below_the_minimum_of_replicas_in_sync_nothing_is_acknowledged_until_they_are_
 fn large_records_are_acknowledged_without_waiting_for_the_end_of_a_long_poll() {
     let cluster = ClusterOptions::nodes(3)
         .set("replica.fetch.wait.max.ms", 600_000)
+        .set("replica.socket.timeout.ms", 1_200_000)
         .set("replica.lag.time.max.ms", 1_200_000)
         .set("replica.stall.time.max.ms", 1_200_000)
         .start();

@@ -101,10 +101,14 @@ impl Window {
     }
 
     /// Whether a transfer that `took` this long has the rate of the device, and not that of the work. It has if more work `is_waiting`
-    /// for the window, or if it has waited in the device's queue, because the window is too large to fill. One that is far faster than
+    /// for the window, or if it has waited behind the bytes `in_flight`, because the window is too large to fill. One that is far faster than
     /// the usual latency has only found pages that the kernel had already written.
-    pub(super) fn shows_rate(&self, took: Duration, is_waiting: bool) -> bool {
-        if is_waiting { took >= self.usual_latency / 8 } else { took > 2 * self.allowed_delay() }
+    pub(super) fn shows_rate(&self, took: Duration, in_flight: u64, is_waiting: bool) -> bool {
+        if is_waiting {
+            took >= self.usual_latency / 8
+        } else {
+            in_flight > self.smallest() && took > 2 * self.allowed_delay()
+        }
     }
 
     /// Records a transfer that has ended at `now`. The device has had bulk IO in flight at least since `busy_since`.

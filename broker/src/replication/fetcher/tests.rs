@@ -202,11 +202,20 @@ async fn a_fetcher_asks_for_no_more_than_it_takes_as_an_answer_whatever_is_set()
 
 /// Makes broker 2 the partition's leader, and removes this broker from the ISR.
 fn leave_in_sync(broker: &TestBroker, followed: Followed) -> Followed {
+    follow_with_isr(broker, followed, vec![2])
+}
+
+/// The same with this broker in the ISR.
+fn follow_in_sync(broker: &TestBroker, followed: Followed) -> Followed {
+    follow_with_isr(broker, followed, vec![2, broker.broker().node_id()])
+}
+
+fn follow_with_isr(broker: &TestBroker, followed: Followed, isr: Vec<i32>) -> Followed {
     let (topics, node) = (&broker.broker().topics, broker.broker().node_id());
     let id = followed.partition.topic_id();
     let before = topics.image().topic_by_id(id).unwrap().partitions[0].state();
     let (leader_epoch, partition_epoch) = (before.leader_epoch + 1, before.partition_epoch + 1);
-    let (replicas, isr) = (vec![2, node], vec![2]);
+    let replicas = vec![2, node];
     let state = PartitionState { replicas, isr, leader: 2, leader_epoch, partition_epoch, ..before };
     topics.change(|_| (vec![Record::PartitionChanged { id, partition: 0, state }], ())).unwrap();
     Followed { epoch: leader_epoch, ..followed }
@@ -364,7 +373,7 @@ async fn only_a_heavy_topic_is_fetched_during_its_sync_and_only_from_a_leader_th
     for (bytes, is_read, expected) in [(HEAVY, true, Some((1, 0))), (HEAVY, false, None), (1000, true, None)] {
         let (broker, _hang) = broker_with_hung_syncs().await;
         let (key, followed) = partition_of(&broker, 0);
-        let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, followed))]);
+        let mut fetcher = fetcher_of(&broker, [(key, follow_in_sync(&broker, followed))]);
         let mut response = sized_record(key.0, 0, bytes);
         response.unknown_tagged_fields.retain(|_, _| is_read);
         fetcher.take(response).await;
@@ -376,7 +385,7 @@ async fn only_a_heavy_topic_is_fetched_during_its_sync_and_only_from_a_leader_th
 async fn replica_stops_fetching_when_its_overlapped_sync_is_late() {
     let (broker, _hang) = broker_with_hung_syncs().await;
     let (key, followed) = partition_of(&broker, 0);
-    let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, followed))]);
+    let mut fetcher = fetcher_of(&broker, [(key, follow_in_sync(&broker, followed))]);
     for offset in 0..overlap::RESPONSES_MAX as i64 {
         assert!(!fetcher.overlap.is_full());
         fetcher.take(sized_record(key.0, offset, HEAVY)).await;
@@ -389,10 +398,23 @@ async fn replica_stops_fetching_when_its_overlapped_sync_is_late() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn replica_outside_the_isr_is_fetched_during_its_sync_only_below_the_high_watermark() {
+    for (high_watermark, expected) in [(2, Some((1, 0))), (1, None)] {
+        let (broker, _hang) = broker_with_hung_syncs().await;
+        let (key, followed) = partition_of(&broker, 0);
+        let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, followed))]);
+        let mut response = sized_record(key.0, 0, HEAVY);
+        response.responses[0].partitions[0].high_watermark = high_watermark;
+        fetcher.take(response).await;
+        assert_eq!(fetcher.offsets_without_waiting(), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn overlap_ends_with_the_assignment() {
     let (broker, _hang) = broker_with_hung_syncs().await;
     let (key, followed) = partition_of(&broker, 0);
-    let mut fetcher = fetcher_of(&broker, [(key, leave_in_sync(&broker, followed))]);
+    let mut fetcher = fetcher_of(&broker, [(key, follow_in_sync(&broker, followed))]);
     fetcher.take(sized_record(key.0, 0, HEAVY)).await;
     let followed = fetcher.assigned.take(&key).unwrap();
     let turn = followed.turn.next();
