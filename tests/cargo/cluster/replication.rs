@@ -210,9 +210,15 @@ fn heavy_topic_moves_to_its_own_connections_without_a_gap_or_a_change_of_the_isr
     let metric = |name| Scrape::of(&cluster.said(leader)).all(name).iter().sum::<f64>();
     let sessions = "kafka_server_fetchsessioncache_numincrementalfetchsessions";
     let before = metric(sessions);
-    // Each of these batches has about 200 kB.
-    (0..10).for_each(|number| _ = cluster.produce("heavy", 0, &producer.batch(1 + number * 10_000, 10_000)));
-    assert!(metric(sessions) >= before + 2.0, "each follower has a second session");
+    // Only a sustained rate moves a topic.
+    let mut written = expected(1);
+    cluster.wait_for("a second session of each follower", |cluster| {
+        for _ in 0..5 {
+            written.push(format!("{}{}", written.len(), "x".repeat(900_000)));
+            cluster.produce("heavy", 0, &Batch::of(written.last().cloned()));
+        }
+        (metric(sessions) >= before + 2.0).then_some(())
+    });
     assert_eq!(metric("kafka_server_replicamanager_isrshrinks_total"), 0.0);
-    assert_eq!(texts(&cluster.read_all("heavy", 0)), expected(100_001));
+    assert!(texts(&cluster.read_all("heavy", 0)) == written);
 }

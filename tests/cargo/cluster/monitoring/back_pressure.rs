@@ -65,9 +65,12 @@ fn an_importer_with_acks_all_is_named_and_a_quiet_producer_is_not() {
     let scratch = TempDir::new().unwrap();
     let cluster = node_with_slow_disk(&scratch);
     ["import", "orders"].iter().for_each(|name| cluster.create_topic(name, 1, 1, &[]));
-    let mut importer = cluster.client(1);
-    let request = requests::produce_request("import", 0, -1, Batch::of([vec![0_u8; 1_000_000]]).bytes());
-    std::thread::spawn(move || while importer.try_call(9, &request, PATIENCE).is_some() {});
+    // One request at a time may fit the window, and then only waits for the disk.
+    for _ in 0..5 {
+        let mut importer = cluster.client(1);
+        let request = requests::produce_request("import", 0, -1, Batch::of([vec![0_u8; 1_000_000]]).bytes());
+        std::thread::spawn(move || while importer.try_call(9, &request, PATIENCE).is_some() {});
+    }
     let mut quiet = cluster.client(1);
     let request = requests::produce_request("orders", 0, -1, Batch::of(["quiet"]).bytes());
     std::thread::spawn(move || while quiet.try_call(9, &request, PATIENCE).is_some() {});
